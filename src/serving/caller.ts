@@ -33,6 +33,7 @@ import type {
 } from "./contract.ts";
 import type { Following, Selection, Sink } from "./follow/selection.ts";
 import { mayUseLease, withWriterLimits } from "./lease-owners.ts";
+import type { Admission } from "./overload/admission.ts";
 import type { Policy } from "./policy.ts";
 import { withoutLookalikes } from "./provider-keys.ts";
 import { resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
@@ -61,6 +62,7 @@ export interface CallerHost {
     slot: Slot | null,
     token?: string,
   ): AdmittedCaller | Promise<AdmittedCaller>;
+  readonly admission: Admission;
   readonly retries: Retries;
   /** Whether renewals may wait for each other. */
   readonly hasRounds: boolean;
@@ -70,6 +72,7 @@ export interface CallerHost {
 }
 
 export class AdmittedCaller implements Caller {
+  hasWaitedForRound = false;
   readonly request: IncomingRequest;
   readonly identity: HeldIdentity;
   readonly #host: CallerHost;
@@ -298,9 +301,13 @@ export class AdmittedCaller implements Caller {
     // The member times its own renewals.
     if (this.request === this.core.own.request || !this.#host.hasRounds) return renew();
     const now = this.member.clusterNow();
-    const mayWait = timeoutMs >= 10 * roundMs && deadlines.every((deadline) => hasTimeToSpare(deadline, now));
+    const mayWait =
+      this.#host.admission.hasPlacesToSpare &&
+      timeoutMs >= 10 * roundMs &&
+      deadlines.every((deadline) => hasTimeToSpare(deadline, now));
     return this.core.shared(RenewalRounds).join(this.request, mayWait, (waitedMs) => {
       this.#slot?.waited(waitedMs);
+      this.hasWaitedForRound = waitedMs > 0;
       return renew();
     });
   }

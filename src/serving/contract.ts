@@ -138,6 +138,11 @@ export interface Caller extends Identity {
   renewAll(renewals: readonly Renewal[], timeoutMs?: number): Promise<RenewalResult[]>;
   /** Renews a lease of keys. `not_found`: it has ended. */
   renewLease(id: string, timeoutMs?: number): Promise<RenewalResult>;
+  /**
+   * Whether the last renewal waited for others. If its instance is gone, a later deregistration at another member may
+   * have overtaken it. A client that was told so would register again while it stops. Its next heartbeat can tell it.
+   */
+  readonly hasWaitedForRound: boolean;
   /** For a heartbeat of another kind: calls `renew` together with other renewals, if the deadlines that it moves can wait. */
   inRound<Result>(
     deadlines: readonly (Deadline | null)[],

@@ -99,6 +99,7 @@ export class MemberCore implements ServingCore {
       pause: this.#pause,
       tokens: this.#tokens,
       refusals: new RefusalLog(this.logger),
+      admission: this.overload.admission,
       retries: new Retries(),
       hasRounds: options.hasRenewalRounds ?? true,
       running: () => this.#mustRun(),

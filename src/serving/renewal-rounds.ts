@@ -15,7 +15,7 @@ export const roundMs = 100;
 /** A larger round saves little more, and its responses would delay other requests. */
 const waitersMax = 64;
 
-/** The share of an address's pause that it may wait. A client that uses the members in turn seems to pause at each. */
+/** The share of its pause that a client may wait. One that uses members or connections in turn seems to pause at each. */
 const pauseShare = 0.05;
 
 /** How long an address counts as several clients after two of its renewals overlapped. */
@@ -93,9 +93,9 @@ export class RenewalRounds {
   #patienceMs({ socket }: Sender, { endedAtMs, overlappedAtMs }: Pace, nowMs: number): number {
     // With so few renewals, no other would join.
     if (nowMs - this.#joinedAtMs > roundMs) return 0;
-    const ofAddress = (nowMs - endedAtMs) * pauseShare;
-    if (socket === undefined || nowMs - overlappedAtMs > sharedMs) return ofAddress;
-    return Math.max(ofAddress, nowMs - (this.#connections.get(socket) ?? nowMs));
+    const isShared = socket !== undefined && nowMs - overlappedAtMs <= sharedMs;
+    const pausedAtMs = isShared ? (this.#connections.get(socket) ?? endedAtMs) : endedAtMs;
+    return (nowMs - pausedAtMs) * pauseShare;
   }
 
   #beginWithin(ms: number, nowMs: number): void {

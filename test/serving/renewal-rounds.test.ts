@@ -60,15 +60,26 @@ test.each([1, 3, 5])(
   },
 );
 
+test.each([3, 5])("three threads that each renew in turn at %i members keep their speed", async (count) => {
+  const members = Array.from({ length: count }, busyMember);
+  await vi.advanceTimersByTimeAsync(50);
+  const thread = async (): Promise<void> => {
+    const sockets = members.map(() => ({}));
+    for (let i = 0; i < 200; i += 1) await renew(members[i % count]!.rounds, "a", sockets[i % count]);
+  };
+  const tookMs = await timeOf(() => Promise.all([thread(), thread(), thread()]));
+  expect(tookMs).toBeLessThan(200 * commitMs + count * 150);
+});
+
 test("clients behind one address share rounds, and the one that never pauses keeps its speed", async () => {
   const rounds = new RenewalRounds();
-  const sockets = Array.from({ length: 300 }, () => ({}));
+  const sockets = Array.from({ length: 3_000 }, () => ({}));
   const submitted = new Set<number>();
   setInterval(
-    () => void renew(rounds, "nat", sockets[Date.now() % 300]).then((atMs) => submitted.add(atMs)),
+    () => void renew(rounds, "nat", sockets[Date.now() % 3_000]).then((atMs) => submitted.add(atMs)),
     1,
   );
-  await vi.advanceTimersByTimeAsync(500);
+  await vi.advanceTimersByTimeAsync(3_200);
   submitted.clear();
   await vi.advanceTimersByTimeAsync(1_000);
   expect(submitted.size).toBeLessThan(25);
@@ -119,4 +130,16 @@ test("a waiting renewal goes before the next write of its client", async () => {
 test("a renewal does not wait if it changes the status, or if rounds are off", async () => {
   expect((await secondRenewal({}, "down")).renewed).toHaveBeenCalledOnce();
   expect((await secondRenewal({ hasRenewalRounds: false })).renewed).toHaveBeenCalledOnce();
+});
+
+test("a renewal does not wait if waiting ones could take the places of other requests", async () => {
+  const admissionLimits = { requestsMax: 100, reserved: 20, servedAnyway: 16 };
+  const { core } = localCore({ admissionLimits });
+  const deadline = { dueAt: Infinity, ttlMs: 30_000 };
+  for (let i = 0; i < 200; i += 1) {
+    const leave = core.overload.admission.enter("high")!;
+    const client = core.identify({ ...aRequest(noOutput), address: `10.0.0.${i}` }, policies.keepInstance);
+    void client.inRound([deadline], 5_000, () => Promise.resolve(leave()));
+    expect(core.overload.admission.inFlight).toBeLessThan(10);
+  }
 });

@@ -61,7 +61,13 @@ export async function beat(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
   const present = call.caller.view.instance(key);
   if (present !== null && isCopy(present.declared.metadata)) throw mustRegister("only a link's copy");
-  await call.caller.renew({ key, incarnation: null, status: null });
+  try {
+    await call.caller.renew({ key, incarnation: null, status: null });
+  } catch (error) {
+    const isGone = error instanceof RollcallError && error.code === "not_registered";
+    if (isGone && call.caller.hasWaitedForRound) return done;
+    throw error;
+  }
   if (present !== null && dirtyMsAfter(present, call.query.get("lastDirtyTimestamp")) > 0)
     throw mustRegister("an older registration");
   return done;

@@ -210,15 +210,16 @@ export async function beat(call: NacosCall): Promise<HttpResponse> {
 /** A heartbeat makes an instance healthy, and never enables it. Resolves with null if it is not registered. */
 async function keepAlive(call: NacosCall, key: InstanceKey): Promise<Instance | null> {
   const { view } = call.caller;
-  const declared = view.instance(key)?.declared;
+  const present = view.instance(key);
+  const declared = present?.declared;
   if (declared !== undefined && isCopy(declared.metadata)) return null;
   const status = declared?.status === "down" ? statusOf(isEnabled(declared), true) : null;
   try {
     await call.caller.renew({ key, incarnation: null, status });
-    return view.instance(key);
+    return view.instance(key) ?? present;
   } catch (error) {
-    if (error instanceof RollcallError && error.code === "not_registered") return null;
-    throw error;
+    if (!(error instanceof RollcallError && error.code === "not_registered")) throw error;
+    return call.caller.hasWaitedForRound ? present : null;
   }
 }
 

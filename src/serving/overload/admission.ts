@@ -69,6 +69,11 @@ export class Admission {
     return this.#inFlight;
   }
 
+  /** Whether so many places are free that a request may keep one longer than it must. */
+  get hasPlacesToSpare(): boolean {
+    return this.#inFlight < this.#limits.requestsMax / 10;
+  }
+
   /** Takes a place; null if the request must be refused. */
   enter(priority: Priority): Leave | null {
     this.#pressure.update();
