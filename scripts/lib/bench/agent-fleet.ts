@@ -39,20 +39,16 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
     const deadMs = await timed(() => waitFor(isDead, { what: "the node is dead", everyMs: 100 }));
     console.log(`a killed agent's node is critical after ${inSeconds(deadMs)}`);
 
-    const revision = async (): Promise<number> => {
-      const response = await fetch(`${members[0]!.clientUrl}/v1/namespaces/rollcall.consul/services/nodes`);
-      return ((await response.json()) as { revision: number }).revision;
-    };
-    const before = await revision();
+    const before = Math.max(...(await revisionsOfNodes(urls[0]!)));
     await Promise.all(members.map((member) => member.kill()));
     await sleep(10_000);
     for (const agent of agents) agent.sent.length = 0;
     for (const member of members) member.start();
     await sleep(calmMs);
-    const changes = (await revision()) - before;
+    const changes = (await revisionsOfNodes(urls[0]!)).filter((revision) => revision > before).length;
     const repeated = agents.flatMap(({ sent }) => sent).filter((route) => route === "service").length;
     console.log(
-      `all members are killed, and start 10 s later: ${changes} changes of nodes, ${repeated} services registered again`,
+      `all members are killed, and start 10 s later: ${changes} nodes changed, ${repeated} services registered again`,
     );
     return cores <= coresMax && deadMs < deadAfterMsMax && changes === 0;
   } finally {
@@ -89,6 +85,13 @@ function startAgent(urls: readonly string[], i: number, servicesEach: number): S
     services: names.map((name, n) => aService(name, "", { Port: 8_000 + n })),
     checks: names.map((name) => aResult(name)),
   });
+}
+
+async function revisionsOfNodes(url: string): Promise<readonly number[]> {
+  const read = async () =>
+    (await (await fetch(`${url}/v1/catalog/nodes`)).json()) as { ModifyIndex: number }[];
+  const nodes = await waitFor(read, { what: "the nodes are listed", everyMs: 500 });
+  return nodes.map(({ ModifyIndex }) => ModifyIndex);
 }
 
 /** Resolves with the share of the busiest member. */
