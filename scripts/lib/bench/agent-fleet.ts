@@ -88,8 +88,11 @@ function startAgent(urls: readonly string[], i: number, servicesEach: number): S
 }
 
 async function revisionsOfNodes(url: string): Promise<readonly number[]> {
-  const read = async () =>
-    (await (await fetch(`${url}/v1/catalog/nodes`)).json()) as { ModifyIndex: number }[];
+  // A busy member refuses lists.
+  const read = async () => {
+    const response = await fetch(`${url}/v1/catalog/nodes`);
+    return response.ok ? ((await response.json()) as { ModifyIndex: number }[]) : null;
+  };
   const nodes = await waitFor(read, { what: "the nodes are listed", everyMs: 500 });
   return nodes.map(({ ModifyIndex }) => ModifyIndex);
 }
