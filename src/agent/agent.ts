@@ -32,7 +32,7 @@ export function validate(flags: AgentFlags): string {
   return [reportOf(configuration), ...warnings].join("\n");
 }
 
-/** Resolves when a signal has stopped the agent. */
+/** Resolves when a signal or `consul leave` has stopped the agent. */
 export async function runAgent(flags: AgentFlags): Promise<void> {
   const log = createLog();
   const stopSignal = new Promise((resolve) => process.on("SIGTERM", resolve).on("SIGINT", resolve));
@@ -46,8 +46,8 @@ export async function runAgent(flags: AgentFlags): Promise<void> {
       ),
   );
   try {
-    const { stop } = await starting;
-    log.info({ signal: await stopSignal }, "agent stopping");
+    const { stop, askedToLeave } = await starting;
+    log.info({ reason: await Promise.race([stopSignal, askedToLeave]) }, "agent stopping");
     await within(stopMs, stop());
   } finally {
     await log.written();
@@ -122,6 +122,7 @@ async function start(flags: AgentFlags, log: Logger) {
   });
 
   return {
+    askedToLeave: machine.askedToLeave,
     reload: () => machine.reload(),
     stop: async () => {
       await Promise.all([uplink.stop(), machine.stop(), ...listeners.map((one) => one.close())]);

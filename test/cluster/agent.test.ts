@@ -117,6 +117,17 @@ test("the agent lends no rights, reloads at SIGHUP, and ends at SIGTERM", async 
   expect(agent.output).not.toContain("the-secret");
 });
 
+test("consul leave stops the agent, if the token may operate the cluster", async () => {
+  const { run, ask } = await start(1);
+  const agent = run();
+  await agent.printed("node registered");
+  expect((await ask("agent/leave", { method: "PUT", headers: { "X-Consul-Token": reader } })).status).toBe(
+    403,
+  );
+  expect((await ask("agent/leave", { method: "PUT" })).status).toBe(200);
+  expect(await agent.ended()).toBe(0);
+});
+
 test("the agent refuses a member from another CA, a member without TLS, and an address template", async () => {
   const { folder, urls, write, run } = await start(1);
   await run(`--ca-file ${certificatesFor("n1").file("ca.crt")}`).printed("no member responds");

@@ -62,6 +62,7 @@ export class Machine {
   /** The tokens in the files whose rights the members have not told yet. */
   #unasked = new Set<string>();
   #loaded: Configuration | undefined;
+  readonly #leave = Promise.withResolvers<string>();
   #isStopped = false;
   #stopUpkeep = (): void => {};
 
@@ -78,6 +79,7 @@ export class Machine {
     ["PUT", "check/fail/", this.#heartbeat((call) => writes.report(call, "critical"))],
     ["PUT", "check/update/", this.#heartbeat(writes.updateCheck)],
     ["PUT", "reload", (call) => this.#reloadFor(call)],
+    ["PUT", "leave", (call) => this.#leaveFor(call)],
     ["GET", "services", reads.services],
     ["GET", "checks", reads.checks],
     ["GET", "service/", reads.service],
@@ -103,6 +105,11 @@ export class Machine {
     this.state = new LocalState(runner, log);
     this.#tokens = new Tokens(members, runner.time);
     this.#file = dataDir === null ? null : new StateFile(dataDir, this.state, this.#tokens, log);
+  }
+
+  /** Resolves with a reason for the log when a caller has told the agent to stop. */
+  get askedToLeave(): Promise<string> {
+    return this.#leave.promise;
   }
 
   /** Null for a request that is for the members. */
@@ -229,6 +236,12 @@ export class Machine {
       if (hasLongTtl(this.state.checks.get(call.id)!)) void this.#file?.save();
       return done;
     };
+  }
+
+  #leaveFor(call: Call): LocalResponse {
+    must(call, "operate", clusterResource);
+    this.#leave.resolve("consul leave");
+    return done;
   }
 
   async #reloadFor(call: Call): Promise<LocalResponse> {
