@@ -57,6 +57,12 @@ export function preferredArguments(args: readonly string[], globals: readonly Op
   if (words.length === 0) return args;
   if (words[0] === "help") return preferredArguments([...words.slice(1), ...flags, "--help"], globals);
   const own = rest.includes("--") ? rest.slice(0, rest.indexOf("--")) : rest;
+  // The parser would read Consul's -node=a as -n ode=a, and -syslog as the server "yslog".
+  const ofConsul = args.find((arg, i) => /^-[a-z]{2}/.test(arg) && args[i - 1] !== "--token");
+  if (words[0] === "agent" && ofConsul !== undefined)
+    throw usage(
+      `${ofConsul.split("=")[0]} has one dash, as in Consul. The agent's flags have two, such as --config-dir, and --help lists them.`,
+    );
   // In psql and redis-cli, -h names a host. Help and status 0 would hide that nothing was done.
   if (own.some((arg, i) => arg === "-h" && /^[^-]/.test(own[i + 1] ?? "")))
     throw usage("-h asks for help, and takes no value. Did you mean --host, or --server?");

@@ -139,6 +139,13 @@ test("the agent refuses a member from another CA, a member without TLS, and an a
   expect((await rollcall(["agent", "validate", folder, "--advertise", "127.0.0.7"])).status).toBe(0);
 });
 
+test.for(["-config-dir=a", "-node=a", "-syslog"])("Consul's flag %s is refused by its name", async (flag) => {
+  expect(await rollcall(["agent", "validate", flag])).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining(`${flag.split("=")[0]} has one dash`),
+  });
+});
+
 test("the commands of the agent's page work", async () => {
   expect(await runPage("agent.md")).toBeDefined();
 });
