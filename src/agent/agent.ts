@@ -3,12 +3,12 @@
 import { ownVersion } from "../base/config/package.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
 import { readPem } from "../base/config/text-file.ts";
-import { hostAndPort } from "../base/lib/host-and-port.ts";
+import { hostAndPort, hostOfUrl } from "../base/lib/host-and-port.ts";
 import { DnsServer, type Origin } from "../base/net/dns-server.ts";
+import { isLoopback } from "../base/net/ip-address.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import { ownAddress } from "../client/own-address.ts";
 import { ConfigurationError, readConfiguration, type Configuration } from "./files/folder.ts";
-import { reportOf } from "./files/report.ts";
 import { Callers } from "./forward/callers.ts";
 import type { Members } from "./forward/contract.ts";
 import { DnsForwarder } from "./forward/dns.ts";
@@ -23,14 +23,6 @@ import { Uplink } from "./uplink/uplink.ts";
 
 /** A disk that hangs must not keep the process from ending. */
 const stopMs = 5_000;
-
-/** Says what the agent would do. Throws a StartError if it would not start. */
-export function validate(flags: AgentFlags): string {
-  const configuration = readFiles(flags);
-  const { warnings, caFile } = setupOf(flags, configuration.settings);
-  if (caFile !== null) readCa(caFile);
-  return [reportOf(configuration), ...warnings].join("\n");
-}
 
 /** Resolves when a signal or `consul leave` has stopped the agent. */
 export async function runAgent(flags: AgentFlags): Promise<void> {
@@ -68,6 +60,9 @@ async function start(flags: AgentFlags, log: Logger) {
   };
   onReload(configuration);
   const address = setup.address ?? (await ownAddress(flags.server));
+  // Early in a boot there may be only loopback. Consumers would get that address until the next restart.
+  if (setup.address === null && isLoopback(address) && !flags.server.map(hostOfUrl).every(isLoopback))
+    throw new StartError("This machine has no network address yet. Try again, or give one with --advertise.");
 
   // The ports open first, so that a second agent on this machine ends before it touches the data folder or the node.
   const wired = Promise.withResolvers<void>();
@@ -131,7 +126,7 @@ async function start(flags: AgentFlags, log: Logger) {
   };
 }
 
-function readFiles({ paths, enableLocalScriptChecks = false }: AgentFlags): Configuration {
+export function readFiles({ paths, enableLocalScriptChecks = false }: AgentFlags): Configuration {
   try {
     return readConfiguration({ paths, allowsScripts: enableLocalScriptChecks });
   } catch (error) {
@@ -139,7 +134,7 @@ function readFiles({ paths, enableLocalScriptChecks = false }: AgentFlags): Conf
   }
 }
 
-function readCa(file: string): string {
+export function readCa(file: string): string {
   const pem = readPem(`The CA file ${file}`, file);
   // With an empty text, Node would trust the public authorities.
   if (!pem.includes("-----END CERTIFICATE")) throw new StartError(`The CA file ${file} has no certificate.`);

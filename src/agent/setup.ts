@@ -4,8 +4,10 @@ import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { ConfigError } from "../base/config/start-error.ts";
 import type { HostAndPort } from "../base/lib/host-and-port.ts";
+import { isServiceName, serviceNameRule } from "../base/lib/names.ts";
 import { isLoopback } from "../base/net/ip-address.ts";
 import type { Settings } from "./files/contract.ts";
+import { labelsFault } from "./files/definitions.ts";
 
 export interface AgentFlags {
   /** Folders and files, in the order in which they are read. */
@@ -63,6 +65,12 @@ export function setupOf(flags: AgentFlags, settings: Settings): Setup {
   const token = flags.token || settings.agentToken || settings.defaultToken || "";
   if (/[^ -~]/.test([token, settings.defaultToken, settings.dnsToken].join("")))
     problems.add("A token has a character that is not printable ASCII.");
+  const nodeName = flags.node || settings.nodeName || hostname();
+  if (!isServiceName(nodeName)) problems.add(`The name of the node must be ${serviceNameRule}.`);
+  const metaFault = labelsFault(settings.nodeMeta ?? {});
+  if (metaFault !== null) problems.add(`In node_meta, ${metaFault}.`);
+  if (http.some(({ host, port }) => dns.some((other) => other.host === host && other.port === port)))
+    problems.add("HTTP and DNS have the same port. Change ports.http or ports.dns.");
   if (problems.size > 0) throw new ConfigError([...problems]);
 
   const dataDir = flags.dataDir || settings.dataDir || null;
@@ -71,14 +79,18 @@ export function setupOf(flags: AgentFlags, settings: Settings): Setup {
     warnings.push("Without --data-dir, a restart loses the services that registered through the API.");
   if (flags.clientNetworks === undefined && [...http, ...dns].some(({ host }) => !isLoopback(host)))
     warnings.push("Containers and other machines are refused until --client-networks names them.");
+  const caFile = flags.caFile || settings.caFile || null;
+  if (caFile !== null && plain.length > 0)
+    warnings.push(`Despite the CA file, tokens go to ${plain[0]} without TLS. Use https:// in --server.`);
   return {
-    nodeName: flags.node || settings.nodeName || hostname(),
+    nodeName,
     address: ["0.0.0.0", "::"].includes(address) ? null : address,
     http,
     dns,
     dataDir,
     token,
-    caFile: plain.length === flags.server.length ? null : flags.caFile || settings.caFile || null,
+    // A validation may have no servers.
+    caFile: plain.length > 0 && plain.length === flags.server.length ? null : caFile,
     warnings,
   };
 }

@@ -13,6 +13,7 @@ import { checksFault } from "../../state/registry/check-faults.ts";
 import { checkStatuses, type ProbeCheck, type TtlCheck } from "../../state/registry/checks.ts";
 import { declarationDefaults, declarationFault } from "../../state/registry/declaration.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
+import type { Declaration } from "../../state/registry/model.ts";
 import type { ServiceBody } from "../local/contract.ts";
 import {
   flag,
@@ -239,18 +240,19 @@ function serviceFault({
   if (Name === "") return "Missing service name";
   if (!isServiceName(Name) || !isServiceName(ID)) return `the name and the id must be ${serviceNameRule}`;
   if (Namespace !== "" && !isName(Namespace)) return `the namespace must be ${nameRule}`;
+  return labelsFault(Meta, { host: Address || "node", port: Port, tags: Tags, zone: Locality?.Zone ?? null });
+}
+
+/** Why the members would refuse a service or a node with this meta. Null if they take it. */
+export function labelsFault(Meta: ServiceBody["Meta"], declared: Partial<Declaration> = {}): string | null {
   const reserved = Object.keys(Meta).find(isReserved);
   if (reserved !== undefined) return `the meta key ${preview(reserved)} has the reserved prefix rollcall.`;
   if (Object.hasOwn(Meta, "") || Object.hasOwn(Meta, "__proto__"))
     return "a meta key may not be empty or __proto__";
-  const declared = {
-    host: Address || "node",
-    port: Port,
-    tags: Tags,
-    metadata: Object.entries(Meta),
-    zone: Locality?.Zone ?? null,
-  };
-  return declarationFault({ ...declarationDefaults, ...declared }, registryLimits);
+  return declarationFault(
+    { ...declarationDefaults, host: "node", port: 0, metadata: Object.entries(Meta), ...declared },
+    registryLimits,
+  );
 }
 
 /** The kinds that a check names. As in Consul, only the first one runs. */

@@ -152,6 +152,7 @@ export function settle(given: GivenSettings): { settings: Settings; faults: stri
 
 function isInEffect(path: string, value: Value): boolean {
   const scalar = "scalar" in value ? String(value.scalar) : "";
+  if (path === "domain") return !/^consul\.?$/.test(scalar);
   if (path.endsWith("tls_min_version")) return scalar.endsWith("3");
   return hasContent(value) && !(path === "ports.https" && Number(scalar) < 0);
 }

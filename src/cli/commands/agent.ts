@@ -47,7 +47,7 @@ export function define(command: Command): void {
       paths.push(...more);
       if (paths.length === 0)
         throw new CommandFailure(exitCodes.usage, "agent validate needs a folder or a file.");
-      print((await import("../../agent/agent.ts")).validate(flags()));
+      print(await (await import("../../agent/validate.ts")).validate(flags()));
     });
 }
 
