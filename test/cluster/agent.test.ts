@@ -95,7 +95,10 @@ test("the agent lends no rights, reloads at SIGHUP, and ends at SIGTERM", async 
   const asReader = { headers: { "X-Consul-Token": reader } };
   expect(await (await ask("agent/services", asReader)).json()).toMatchObject({ web: { Datacenter: "dc1" } });
   expect((await ask("agent/service/deregister/web", { method: "PUT", ...asReader })).status).toBe(403);
-  expect((await ask("agent/services", { headers: { "X-Consul-Token": "wrong" } })).status).toBe(403);
+  const asWrong = { headers: { "X-Consul-Token": "wrong" } };
+  expect((await ask("agent/services", asWrong)).status).toBe(403);
+  await waitFor(async () => (await ask("kv/a", asWrong)).status === 429, { what: "too many wrong tokens" });
+  expect((await ask("agent/services", asWrong)).status, "this 429 is no outage").toBe(403);
   await run().printed("another process uses this port");
 
   write("db.hcl", 'service {\n  name = "db"\n  prot = 1\n}');

@@ -97,7 +97,9 @@ export class Tokens {
       });
       if (status === 200)
         return this.remember(token, JSON.parse(body.toString()) as Verdict, this.#time.now());
-      if (status !== 403) throw new Error(`the member responded with ${status}`);
+      // A removed token that keeps trying gets 429. So does a valid one at its rate limit, which must keep its rights.
+      const isWrong = status === 403 || (status === 429 && body.includes("wrong tokens"));
+      if (!isWrong) throw new Error(`the member responded with ${status}`);
       this.#forget(token);
       return new RollcallError("forbidden", body.toString());
     } catch (error) {
