@@ -210,10 +210,10 @@ async function oldestNode(): Promise<string> {
   return node;
 }
 
-test("on the oldest supported Node a cluster runs with TLS, and judges a resumed session like a new one", async () => {
+test("on the oldest supported Node a cluster and an agent run with TLS, and a member judges a resumed session like a new one", async () => {
   const { folder: certificates, file, of } = certificatesFor();
   const [node, main] = [await oldestNode(), join(installed, "dist/cli/main.js")];
-  const base = await freePortRun([1, 2, 11, 12]);
+  const base = await freePortRun([1, 2, 11, 12, 21, 22, 23]);
   const at = (offset: number): string => `127.0.0.1:${base + offset}`;
   const list = `n1=https://${at(11)},n2=https://${at(12)}`;
   await run(node, [main, "certificates", certificates, "--members", list]);
@@ -222,7 +222,7 @@ test("on the oldest supported Node a cluster runs with TLS, and judges a resumed
       (port) =>
         `--${port}-cert-file ${file(`n${n}.crt`)} --${port}-key-file ${file(`n${n}.key`)} --${port}-ca-file ${file("ca.crt")}`,
     );
-    const addresses = `--listen ${at(n)} --peer-listen ${at(10 + n)} --members ${list}`;
+    const addresses = `--listen ${at(n)} --peer-listen ${at(10 + n)} --consul-listen ${at(20 + n)} --members ${list}`;
     return new ShellProcess(
       `${node} ${main} serve --id n${n} --data ${app}/tls${n} ${addresses} ${tls.join(" ")} --auth-tokens-file ${file("tokens.json")}`,
     );
@@ -262,7 +262,15 @@ test("on the oldest supported Node a cluster runs with TLS, and judges a resumed
   expect(await twice(at(11), "n2")).toEqual(["404", "404 resumed"]);
   expect(await twice(at(11), "client")).toEqual(["closed", "closed"]);
   expect(await twice(at(11))).toEqual(["closed", "closed"]);
-  for (const { output } of members) expect(output).not.toContain("TypeError");
+
+  writeFileSync(`${app}/web.hcl`, 'service { name = "web", check { args = ["true"], interval = "1s" } }');
+  const agent = new ShellProcess(
+    `${node} ${main} agent --config-file ${app}/web.hcl --data-dir ${app}/agent --enable-local-script-checks --advertise 127.0.0.7 --http-port ${base + 23} --dns-port -1 --server https://${at(21)} --ca-file ${file("ca.crt")} --token=${token}`,
+  );
+  await agent.printed("node registered");
+  const passing = async () => (await fetch(`http://${at(23)}/v1/health/service/web?passing`)).text();
+  await waitFor(async () => (await passing()).includes("127.0.0.7"), { what: "the script passes" });
+  for (const { output } of [...members, agent]) expect(output).not.toContain("TypeError");
 });
 
 test("the example services of the built program register themselves", async () => {
