@@ -90,6 +90,12 @@ test("a response that breaks off is asked for again", async () => {
   expect(await ask("GET", "/v1/kv/a")).toBe("200 second");
 });
 
+test.each(["GET", "PUT"])("a %s that a member has not read in time goes to another", async (method) => {
+  const { first, ask } = await start();
+  first.respond = (response) => response.writeHead(408).end();
+  expect(await ask(method, "/v1/kv/a")).toBe("200 second");
+});
+
 test("a stale read is served when no member has a leader", async () => {
   const { first, second, ask } = await start();
   first.hasLeader = second.hasLeader = false;
