@@ -73,12 +73,13 @@ async function start(flags: AgentFlags, log: Logger) {
     if (response?.status === 200 && request.method === "PUT") await uplink.settled();
     return response;
   };
-  const dns = new DnsForwarder(members, log);
+  const forwarding: Members = { send: (request) => wired.promise.then(() => uplink.forward(request)) };
+  const dns = new DnsForwarder(forwarding, log);
   const respond = (message: Buffer, from: Origin) =>
     dns.respond(message, from, callers.admits(from.address) ? callers.dnsToken : null);
   const listeners: (HttpFront | DnsServer)[] = [];
   for (const listen of setup.http) {
-    const front = new HttpFront({ members, callers, nodeName, handleLocally, logger: log });
+    const front = new HttpFront({ members: forwarding, callers, nodeName, handleLocally, logger: log });
     await openPort("The HTTP address", listen, () => front.listen(listen));
     listeners.push(front);
   }

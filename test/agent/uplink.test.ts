@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { RollcallError } from "../../src/base/lib/errors.ts";
 import { Census } from "../../src/cluster/replica/expiry/census.ts";
 import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
@@ -171,6 +171,23 @@ test("after a reboot, nothing is up because of what the machine had before", asy
   expect([...seen].filter((status) => status.endsWith(" up"))).toEqual(["shop-new up"]);
   expect(statuses()).toEqual(["shop-new up", "shop-web down"]);
 });
+
+test("the first read after a long cut has the machine's own services", async () => {
+  const { start, member, statuses } = await site();
+  const agent = await start();
+  member.advance(7_000);
+  await soon(statuses).toEqual(bothUp);
+  await agent.uplink.settled();
+
+  const now = performance.now.bind(performance);
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 100_000);
+  onTestFinished(() => clock.mockRestore());
+  member.advance(100_000);
+  expect(statuses()).toContain("shop-web down");
+  const path = "/v1/health/service/shop-web?passing";
+  const { body } = await agent.uplink.forward({ method: "GET", path, token: "shop" });
+  expect(JSON.parse(body.toString())).toHaveLength(1);
+}, 30_000);
 
 test("only changes travel, and only the agent's own services are removed", async () => {
   const { start, statuses, ask } = await site();

@@ -4,15 +4,17 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { agentHeader, heartbeatPauseMs, type Inventory } from "../../base/lib/agent-protocol.ts";
+import { agentHeader, agentTtlMs, heartbeatPauseMs, type Inventory } from "../../base/lib/agent-protocol.ts";
 import type { Logger } from "../../base/observability/logger.ts";
-import type { Members } from "../forward/contract.ts";
+import type { MemberRequest, MemberResponse, Members } from "../forward/contract.ts";
+import { within } from "../forward/failover.ts";
+import { isStale } from "../forward/member.ts";
 import type { LocalView } from "../local/contract.ts";
 import { Ledger, type Registration } from "./ledger.ts";
 import { nodeKeyIn, type NodeKey } from "./node-key.ts";
 
 export interface UplinkOptions {
-  readonly members: Pick<Members, "send">;
+  readonly members: Members;
   /** Whether the agent has the addresses of several members. The failure of one then holds its node only briefly. */
   readonly failsOver: boolean;
   readonly local: LocalView;
@@ -43,6 +45,9 @@ const returnsApartMs = 20_000;
 /** How long a local client, or a stop, waits for the members. */
 const patienceMs = 1_000;
 
+/** How long reads wait for the node after a cut. DNS gives its last answer sooner. */
+const revivalMs = 2_000;
+
 /** The members have understood the request, and the same request would be refused again. */
 class Refusal extends Error {}
 /** The members do not have the node as this agent knows it. */
@@ -60,6 +65,9 @@ export class Uplink {
   #claimed: string | null = null;
   /** As the last claim found the node. A restarted agent sends heartbeats even before that. */
   #isAlive: boolean;
+  /** From this time on, the members may count the node as dead. Infinity while reads do not wait for it. */
+  #dueAtMs = Infinity;
+  #reviving: Promise<void> | null = null;
   #compareAtMs = 0;
   #syncing: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
@@ -91,7 +99,31 @@ export class Uplink {
   /** Waits briefly until the local changes so far have been sent, unless the members are away. */
   async settled(): Promise<void> {
     if (this.#syncing !== null && this.#failures === 0)
-      await Promise.race([this.#syncing, sleep(patienceMs, null, { ref: false })]);
+      await within(patienceMs, this.#syncing);
+  }
+
+  /** Sends a local program's request. The first reads after a cut are repeated, or they would lack this machine's services. */
+  async forward(request: MemberRequest): Promise<MemberResponse> {
+    const { members } = this.#options;
+    const wasOverdue = this.#isOverdue;
+    const response = await members.send(request);
+    const isCurrentRead = request.method === "GET" && response.status === 200 && !isStale(response.headers);
+    if (!isCurrentRead || !(wasOverdue || this.#isOverdue)) return response;
+    if (this.#isOverdue) await (this.#reviving ??= this.#revive());
+    return members.send({ ...request, waitMs: Math.min(request.waitMs ?? 0, 1) });
+  }
+
+  get #isOverdue(): boolean {
+    return performance.now() >= this.#dueAtMs;
+  }
+
+  async #revive(): Promise<void> {
+    // A dead node refuses the heartbeat, and that starts a sync.
+    const synced = this.#sendHeartbeat().then(() => this.#syncing);
+    await within(revivalMs, synced);
+    // Only once, so that members that take no writes do not delay every read.
+    if (this.#isOverdue) this.#dueAtMs = Infinity;
+    this.#reviving = null;
   }
 
   /** The node leaves, unless the agent is back within its TTL. */
@@ -116,7 +148,7 @@ export class Uplink {
     this.#openHeartbeats += 1;
     const timer = this.#heartbeatTimer;
     try {
-      await this.#send("alive");
+      await this.#sendSignOfLife("alive");
       // The cluster may have been restored from a backup meanwhile.
       if (this.#wasAway && performance.now() - this.#returnedAtMs > returnsApartMs) {
         [this.#wasAway, this.#returnedAtMs] = [false, performance.now()];
@@ -182,7 +214,13 @@ export class Uplink {
     if (this.#claimed !== JSON.stringify(this.#claimBody())) return this.#claim();
     // Last, so that no result from before a reboot counts as passing.
     if (this.#isAlive) return null;
-    return this.#send("changes", { body: { IsAlive: true } }).then(() => (this.#isAlive = true));
+    return this.#sendSignOfLife("changes", { body: { IsAlive: true } }).then(() => (this.#isAlive = true));
+  }
+
+  async #sendSignOfLife(route: string, given?: { readonly body: object }): Promise<void> {
+    const sentAtMs = performance.now();
+    await this.#send(route, given);
+    this.#dueAtMs = sentAtMs + agentTtlMs;
   }
 
   #claimBody(): object {
@@ -209,7 +247,7 @@ export class Uplink {
       this.#compareAtMs = performance.now() + spread(pausesMs.compare);
     } catch (error) {
       // Heartbeats would vouch for results that this agent cannot update.
-      if (error instanceof Refusal) [this.#claimed, this.#isAlive] = [null, false];
+      if (error instanceof Refusal) [this.#claimed, this.#isAlive, this.#dueAtMs] = [null, false, Infinity];
       throw error;
     }
   }
