@@ -329,13 +329,13 @@ test.each([
 ] as const)("after a %s of all %i agents, that the fleet is cut off is %s", async (end, length, isCutOff) => {
   const { start, member } = await site();
   const agents = await Promise.all(
-    Array.from({ length }, (_, i) => start({ name: `m${i}`, address: `192.0.2.${i}` })),
+    Array.from({ length }, (_, i) => start({ name: `m${i}`, address: `192.0.2.${i}`, services: [shopWeb] })),
   );
   await Promise.all(agents.map((agent) => agent[end]()));
   const census = new Census(member.registry.expiry.providers(1_000), member.clusterNow() + 6_001);
   expect(census.isFleetSilent(null)).toBe(isCutOff);
   member.advance(6_100);
-  expect(member.registry.instanceCount).toBe(end === "stop" ? 0 : 3 * length);
+  expect(member.registry.instanceCount).toBe(end === "stop" ? 0 : 2 * length);
 });
 
 test.each([

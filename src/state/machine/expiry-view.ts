@@ -69,16 +69,15 @@ export class ExpiryView {
   }
 
   /**
-   * An agent's heartbeat stands for its whole machine. So the node counts as a service of its own, and once more for each
-   * of its first two services. An agent that was stopped says nothing about the network.
+   * An agent's heartbeat stands for its whole machine. So the node counts as a service of its own with three
+   * providers, and two agents are enough for a census. An agent that was stopped says nothing about the network.
    */
   #heardThrough(instance: Instance): readonly Instance[] {
     const alive = aliveCheckOf(instance);
     if (alive === undefined) return [instance];
     if (isLeaving(alive)) return [];
-    const length = Math.min(3, 1 + this.#stores.state.byNode.on(instance.id).length);
     const machine = { ...instance, service: instance.id };
-    return Array.from({ length }, () => machine);
+    return [machine, machine, machine];
   }
 
   /** The holds that keep something now. An instance counts only for the first cause that explains its silence. */
