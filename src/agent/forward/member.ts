@@ -126,7 +126,8 @@ export class Member {
     request.on("response", (stream) => {
       const head = { status: stream.statusCode!, headers: stream.headers };
       // A member that was frozen says this of the requests that it has not read.
-      if (head.status === 408) return settle({ failure: "the request did not arrive in time", wasSent: false });
+      if (head.status === 408)
+        return settle({ failure: "the request did not arrive in time", wasSent: false });
       // A write needs a leader. So the agent's heartbeats save the members nearly all probes.
       if (method === "PUT" && head.status === 200 && this.health === healths.well)
         this.#probedAtMs = performance.now();

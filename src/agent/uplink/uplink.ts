@@ -98,8 +98,7 @@ export class Uplink {
 
   /** Waits briefly until the local changes so far have been sent, unless the members are away. */
   async settled(): Promise<void> {
-    if (this.#syncing !== null && this.#failures === 0)
-      await within(patienceMs, this.#syncing);
+    if (this.#syncing !== null && this.#failures === 0) await within(patienceMs, this.#syncing);
   }
 
   /** Sends a local program's request. The first reads after a cut are repeated, or they would lack this machine's services. */
