@@ -281,6 +281,7 @@ test("no token takes over or changes another team's node, alive or dead", async 
     ["/catalog/register", { Node, Address: "192.0.2.66" }],
     ["/catalog/register", { Node, SkipNodeUpdate: true, Check: { Name: "serfHealth" } }],
     ["/catalog/register", { Node, SkipNodeUpdate: true, Service: { Service: "pay-web", ID: "shop-web" } }],
+    ["/agent/service/register?ns=rollcall.consul", { Name: "nodes", ID: Node, Address: "192.0.2.66" }],
     ["/catalog/deregister", { Node }],
     ["/catalog/deregister", { Node, CheckID: "serfHealth" }],
     ["/agent/check/fail/serfHealth@Web-1", undefined],

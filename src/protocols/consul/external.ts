@@ -35,6 +35,7 @@ import {
   mustDescribeNode,
   mustOwnCheck,
   mustOwnNode,
+  mustWriteService,
   withLabelsOfOthers,
   reachOfNode,
 } from "./node-rights.ts";
@@ -164,8 +165,7 @@ async function registerAll(
   const replaced = new Set(changesOf(checks.get("")).checks.map(({ definition }) => definition.id));
   for (const { definition } of before?.checks ?? [])
     if (replaced.has(definition.id)) mustOwnCheck(call, name, definition);
-  if (Service)
-    call.caller.must("write", serviceResource({ namespace: call.namespace, service: Service.Service }));
+  if (Service) mustWriteService(call, Service.Service);
   // The node's checks come first, because they decide whether the service is up.
   if (checks.has("")) await putNode(call, name, changesOf(checks.get("")), node);
   // Both go into one entry of the log.

@@ -15,7 +15,7 @@ import { allServices, isMonitor, isOnOwnRecords, serviceResource } from "../../s
 import { isInForce } from "../../state/common/versions.ts";
 import { hasAgentReach } from "../../state/registry/agents.ts";
 import { isProbe, reaches, type CheckDefinition, type Reach } from "../../state/registry/checks.ts";
-import { nodesPlace, type Instance } from "../../state/registry/model.ts";
+import { isNode, nodesPlace, type Instance } from "../../state/registry/model.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, nodeAddressesOf } from "./facts.ts";
 import { agentNode, nodeRecord, othersOn } from "./lookup.ts";
@@ -29,6 +29,12 @@ export function reachOf({ name, rights, view }: Caller): Reach | undefined {
   return rights.grants
     .filter((grant) => grant.right === "write" && grant.on === "services" && !isOnOwnRecords(grant))
     .map(({ namespace, prefix, isExact }) => ({ namespace, prefix, ...(isExact && { isExact }) }));
+}
+
+/** A service in the place of the nodes would be a node, with any name and address. */
+export function mustWriteService({ caller, namespace }: ConsulCall, service: string): void {
+  const place = { namespace, service };
+  caller.must("write", isNode(place) ? allServices : serviceResource(place));
 }
 
 /** Whether the token is that of the node's agent, or may write all services. */

@@ -19,7 +19,7 @@ import { SharedWrites } from "../../serving/shared-writes.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isAmbiguous, type Facts } from "./facts.ts";
 import { nodeRecord, allOn } from "./lookup.ts";
-import { mustOwnCheck, reachOf } from "./node-rights.ts";
+import { mustOwnCheck, mustWriteService, reachOf } from "./node-rights.ts";
 import { describeMachine, type Described } from "./service-definitions.ts";
 
 /** Checks to add or replace. Existing checks stay, except the ones that `isRemoved` names. */
@@ -51,6 +51,7 @@ export async function putService(
 ): Promise<Instance> {
   const { caller, directory, namespace } = call;
   if (present !== null) caller.must("write", serviceResource(present));
+  mustWriteService(call, name);
   const key = present?.service === name ? keyOf(present) : freeKey(call, name, described);
   const written = await put(call, key, described, present, changes);
   if (present?.drain && written.drain === null) {

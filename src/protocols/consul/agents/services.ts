@@ -20,7 +20,7 @@ import { factsOf } from "../facts.ts";
 import { fields, flagField, lenientBody, textField } from "../fields.ts";
 import { withRepeats } from "../instances.ts";
 import { findOn } from "../lookup.ts";
-import { mustOwnCheck, ownsNode, reachOf } from "../node-rights.ts";
+import { mustOwnCheck, mustWriteService, ownsNode, reachOf } from "../node-rights.ts";
 import {
   asAgent,
   changeChecks,
@@ -88,7 +88,7 @@ export async function registerService(request: ConsulCall): Promise<HttpResponse
   const call = inNamespace(request, given.Namespace);
   const { caller, namespace } = call;
   const { ID: id, Name: service } = given;
-  caller.must("write", serviceResource({ namespace, service }));
+  mustWriteService(call, service);
   return register(call, async (node) => {
     const present = findOn(call, "service", node.id, id);
     if (present !== null && !factsOf(present).isOfAgent) caller.must("write", serviceResource(present));
