@@ -32,5 +32,6 @@ test("the page of machines and doctor name a dead agent, and one whose service w
   const { stdout } = await rollcall(["doctor", "--server", clientUrl]);
   expect(stdout).toContain("Looked at 1 member, 3 agents and");
   expect(stdout).toContain("No heartbeat comes from 1 of 3 agents: web-1 (127.0.1.1).");
+  expect(stdout).not.toContain("Checks fail on");
   expect(stdout).toContain("refused services or checks of 1 agent: web-2 (127.0.1.2).");
 });

@@ -3,7 +3,8 @@
 import { agentMarks } from "../../base/lib/agent-protocol.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { aliveCheckId } from "../../base/lib/reserved.ts";
-import type { InstanceJson } from "../types.ts";
+import type { InstanceJson, ServiceJson } from "../types.ts";
+import { failingOf, isCalled } from "./service.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 
 export interface AgentState {
@@ -62,6 +63,13 @@ export function problemsOfAgents(agents: readonly AgentState[]): readonly Verdic
       }),
     );
   return problems;
+}
+
+/** Whether this is the service of the nodes, and `agent_down` already names every failing node. */
+export function isExplainedByAgents(service: ServiceJson, agents: readonly AgentState[]): boolean {
+  if (isCalled(service) || service.protected) return false;
+  const down = agents.filter(({ state }) => state === "down").length;
+  return down > 0 && down === failingOf(service.instances);
 }
 
 function named(agents: readonly AgentState[]): string {

@@ -26,7 +26,7 @@ export function failingOf({ down, outOfService = 0 }: ServiceJson["instances"]):
 }
 
 /** Consul's nodes get no calls, and most machines are not among them. The services on a node report what callers lose. */
-function isCalled({ namespace, name }: ServiceJson): boolean {
+export function isCalled({ namespace, name }: ServiceJson): boolean {
   return namespace !== nodesPlace.namespace || name !== nodesPlace.service;
 }
 

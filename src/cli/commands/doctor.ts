@@ -1,6 +1,6 @@
 import { rollcall } from "../../base/lib/own-command.ts";
 import { helpAddress, isTrouble, worstFirst, type Code, type Verdict } from "../../api/diagnosis/verdict.ts";
-import { problemsOfAgents } from "../../api/diagnosis/agents.ts";
+import { isExplainedByAgents, problemsOfAgents } from "../../api/diagnosis/agents.ts";
 import { learnersInWords } from "../../api/diagnosis/cluster.ts";
 import type { Cluster } from "../../api/types.ts";
 import { withServices } from "../../api/diagnosis/holds.ts";
@@ -52,8 +52,9 @@ export function define(command: Command): void {
       (one) => !isUnasked(one),
     );
     const agents = await examineAgents(api, services).catch(orNone);
+    const unexplained = services.filter((one) => !isExplainedByAgents(one, agents));
     const problems = worstFirst([
-      ...withServices([...general, ...problemsOfAgents(agents)], cluster, services, Date.now()),
+      ...withServices([...general, ...problemsOfAgents(agents)], cluster, unexplained, Date.now()),
       ...(await examineInstances(api, services).catch(orNone)),
     ]);
     // It waits for every member, and a member that does not respond is the finding then.
