@@ -3,6 +3,7 @@
  * a request of its own.
  */
 
+import { encode } from "dns-packet";
 import { expect } from "vitest";
 import { methods } from "../../src/protocols/etcd/methods.ts";
 import { jsonPaths } from "../../src/protocols/etcd/pages.ts";
@@ -37,7 +38,8 @@ export interface Read {
 /** Only the sample data has these, and no request does. */
 const [word, otherHost, otherLease] = ["kumquat", "10.9.8.7", "987654321"];
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
-const sampleData = new RegExp([word, base64(word), otherHost, otherLease].join("|"), "i");
+const otherHostInDns = String.fromCharCode(...otherHost.split(".").map(Number));
+const sampleData = new RegExp([word, base64(word), otherHost, otherHostInDns, otherLease].join("|"), "i");
 
 /** It writes the sample data. Its name is part of that data, in histories and in lists of clients. */
 export const team = aToken(word, {
@@ -68,6 +70,7 @@ const parameters = {
   pageNo: 1,
   pageSize: 10,
   stale: true,
+  dns: encode({ questions: [{ type: "A", name: "web.service.consul" }] }).toString("base64url"),
 };
 const ofEtcd = {
   key: base64("web-key"),

@@ -57,12 +57,17 @@ export const notAsked: Readonly<Record<string, readonly string[]>> = {
 
 const listenersByAddress = ["nacos /nacos/v1/cs/listener", "nacos /nacos/v3/admin/cs/listener"];
 
-/** Their responses have no names or values, or are always empty. So only the rows about statuses can fail for them. */
-export const showNoSample: readonly string[] = [
+const ofMesh = [
   "consul /v1/catalog/connect/{service*}",
   "consul /v1/catalog/gateway-services/{service*}",
   "consul /v1/health/connect/{service*}",
   "consul /v1/health/ingress/{service*}",
+];
+
+/** Their responses have no names or values, or are always empty. So only the rows about statuses can fail for them. */
+export const showNoSample: readonly string[] = [
+  ...ofMesh,
+  "consul /v1/agent/rights",
   "etcd /v3/kv/lease/timetolive",
   "etcd /v3/lease/timetolive",
   "etcd /v3/maintenance/hash",
@@ -136,7 +141,9 @@ export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
     exceptions: {
       ...needMajority,
       "listeners are not on disk, so its list is empty": listenersByAddress,
-      "its list is always empty": showNoSample.filter((name) => name.startsWith("consul ")),
+      "its list is always empty": ofMesh,
+      "DNS cannot report an unknown age, so the agent gives its last answer": ["consul /dns-query"],
+      "an agent would replace the grants that it remembers with older ones": ["consul /v1/agent/rights"],
     },
   },
 

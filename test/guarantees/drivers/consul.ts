@@ -64,7 +64,7 @@ function refusalOf(error: Error): Refusal | null {
   if (!(error instanceof StatusError)) return null;
   if (error.status === 403) return "denied";
   const hasNoLeader =
-    /^500 (?:No cluster leader$|This member has not heard from a leader since it started|.* cannot ask a leader now)/;
+    /^500 (?:No cluster leader$|This member has not heard from a leader since it started|.* cannot ask a leader now|this member may be \d+ ms behind)/;
   return hasNoLeader.test(error.message) ? "unavailable" : null;
 }
 
