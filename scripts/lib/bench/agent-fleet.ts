@@ -33,6 +33,10 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
     await sleep(calmMs / 2);
     const cores = await coresOf(members, Number(options["seconds"] ?? 60));
 
+    // No check changes here, so an agent sends changes only to revive its node.
+    const revived = agents.filter(({ sent }) => sent.includes("changes")).length;
+    console.log(`${revived} living nodes have counted as dead`);
+
     await agents[0]!.kill();
     const isDead = async (): Promise<boolean> =>
       (await (await fetch(`${urls[0]}/v1/health/node/m0`)).text()).includes("Agent not live");
@@ -50,7 +54,7 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
     console.log(
       `all members are killed, and start 10 s later: ${changes} nodes changed, ${repeated} services registered again`,
     );
-    return cores <= coresMax && deadMs < deadAfterMsMax && changes === 0;
+    return cores <= coresMax && deadMs < deadAfterMsMax && revived === 0 && changes === 0;
   } finally {
     await Promise.all(agents.map((agent) => agent.kill()));
     await cluster.end();
