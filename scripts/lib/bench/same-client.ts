@@ -55,13 +55,18 @@ const peers: Readonly<Record<string, readonly string[]>> = {
   eureka: [],
 };
 
+/** Consul's servers are also the agents of all instances here. With 10,000 a run did not end within five minutes. */
+const consulInstancesMax = 2_000;
+
 /** One cluster after the other, so that each has the machine to itself. */
 export function fleet({ etcd = "etcd", ...options }: Options): Promise<boolean> {
   const { seconds = "30", count = "10000", watchers = "1000", requests } = options;
   const runs = (requests?.split(",") ?? Object.keys(peers)).flatMap((protocol) => {
     if (!Object.hasOwn(peers, protocol))
       throw new Error(`${protocol} is not one of ${Object.keys(peers).join(", ")}.`);
-    return ["rollcall", ...peers[protocol]!].map((server) => ({ server, protocol }));
+    const isAlone = protocol === "consul" && Number(count) > consulInstancesMax;
+    if (isAlone) console.log(`The real Consul runs only with --count ${consulInstancesMax} or less.`);
+    return ["rollcall", ...(isAlone ? [] : peers[protocol]!)].map((server) => ({ server, protocol }));
   });
   for (const server of new Set(runs.map((run) => run.server)))
     console.log(`${server} ${versionOf(server, etcd)}`);
