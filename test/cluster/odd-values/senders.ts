@@ -88,7 +88,7 @@ export function http(port: HttpPort, route: string, given: Prepared<HttpFields>,
       path: `${path}?${formOf(query)}`,
       headers: {
         ...Object.fromEntries(
-          Object.entries(headers).map(([name, one]) => [escaped(name), escaped(one, /[^!-~]/g)]),
+          Object.entries(headers).map(([name, one]) => [escaped(name), escaped(one, /[^ -~]/g)]),
         ),
         authorization: `Bearer ${at.token}`,
         accessToken: at.token,

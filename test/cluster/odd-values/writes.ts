@@ -1,6 +1,7 @@
 /** A valid write of every kind, in every protocol. Each list has subjects of its own, so the lists can run at once. */
 
 import { operations } from "../../../src/protocols/zookeeper/operations.ts";
+import { agentHeader } from "../../../src/base/lib/agent-protocol.ts";
 import type { JuteWriter } from "../../../src/base/lib/jute.ts";
 import { recordedKeys } from "../../protocols/keys/recorded-keys.ts";
 import {
@@ -560,11 +561,53 @@ function otherWrites(): readonly Write[] {
   ];
 }
 
+function agentWrites(): Write[] {
+  const sender = { names: { node: "with-agent" }, headers: { [agentHeader]: `${"k".repeat(32)} ${host}` } };
+  const ofAgent = (route: string, body: Fields, ...before: Write[]): Write =>
+    http("consul", `PUT /v1/rollcall/${route}/{node}`, { ...sender, body }, ...before);
+  const described = { Address: host, Meta: { rack: "r1" }, Maintenance: "repair" };
+  const result = { CheckID: "disk", Status: "passing", Output: "fine" };
+  const check = { ...result, Name: "Disk", Notes: "free space", Type: "script" };
+  const claim = ofAgent("claim", {
+    ...described,
+    TaggedAddresses: { wan: host },
+    Version: "1.0.0",
+    Refused: 1,
+  });
+  const nodeCheck = ofAgent("check", check, claim);
+  const changes = ofAgent(
+    "changes",
+    {
+      Results: [{ ...result, ServiceID: "" }],
+      RemovedServices: ["local-1"],
+      RemovedChecks: ["load"],
+      IsAlive: true,
+    },
+    nodeCheck,
+  );
+  const service = {
+    ...described,
+    ID: "local-1",
+    Name: "local",
+    Port: 80,
+    Checks: [{ ...check, CheckID: "local-up" }],
+  };
+  return [
+    claim,
+    ofAgent("service", service, claim),
+    nodeCheck,
+    changes,
+    ofAgent("alive", {}, changes),
+    ofAgent("leave", {}, claim),
+  ];
+}
+
 export const writeLists: readonly (readonly Write[])[] = [
   instanceWrites(),
   operatorWrites(),
   consulServiceWrites(),
   consulCatalogAndKeyWrites(),
+  agentWrites(),
   etcdWrites(),
   zooKeeperWrites(),
   nacosWrites(),
