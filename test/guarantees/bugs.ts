@@ -131,7 +131,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "this.rights.defaultNamespace",
     replace: '"default"',
     caughtBy: "Consul",
-    error: /403 The token "staging" may not read the service "default\/web"/,
+    error: /403 The token "staging" may not write the service "default\/web"/,
   },
   drainWaits: {
     name: "a drain does not wait",
