@@ -32,7 +32,8 @@ const plantedBugs = "test/guarantees/planted.test.ts";
 
 const unitFiles = globSync("test/**/*.test.ts", { cwd: root }).filter(
   (file) =>
-    file !== plantedBugs && !/^test\/(?:simulation|cluster|browser|compatibility|fixtures)\//.test(file),
+    file !== plantedBugs &&
+    !/^test\/(?:simulation|real-clusters|browser|compatibility|fixtures)\//.test(file),
 );
 
 /**
@@ -90,7 +91,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: "cluster",
-          include: ["test/cluster/**/*.test.ts"],
+          include: ["test/real-clusters/**/*.test.ts"],
           ...twoAtATime,
           testTimeout: 300_000,
         },

@@ -26,7 +26,7 @@ type Step = {
   readonly tiers?: { readonly [Name in Tier]?: { readonly args?: readonly string[]; readonly env?: object } };
 };
 
-const quickClusters = ["leases", "readme", "restart"].map((name) => `cluster/${name}.test.ts`);
+const quickClusters = ["leases", "readme", "restart"].map((name) => `real-clusters/${name}.test.ts`);
 
 const steps: readonly Step[] = [
   { name: "format", what: "formatting", script: "format:check", repair: "npm run format" },

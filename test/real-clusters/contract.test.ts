@@ -291,7 +291,7 @@ test("every call does what the API promises, at the leader and at a follower", a
   await streams(contract, leader);
   await transfer(contract, follower);
   const asked = new Set([...contract.seen].map((call) => call.slice(0, call.lastIndexOf(" "))));
-  // test/cluster/disaster.test.ts makes a backup.
+  // test/real-clusters/disaster.test.ts makes a backup.
   const elsewhere = ["GET /v1/cluster/backup"];
   expect(contract.calls.filter((call) => !asked.has(call) && !elsewhere.includes(call))).toEqual([]);
 });
