@@ -8,7 +8,7 @@ import { Failover } from "../../src/agent/forward/failover.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { dnsRoute } from "../../src/protocols/dns/over-http.ts";
-import { serveConsul } from "../protocols/serve-consul.ts";
+import { serveConsul } from "../protocols/consul/serve-consul.ts";
 
 const edns = { additionals: [{ type: "OPT", name: ".", udpPayloadSize: 4_096 }] } as Packet;
 const queryFor = (name: string, more: Packet = {}) =>

@@ -11,7 +11,7 @@ import { keyRoots } from "../../src/state/keyspace/model.ts";
 import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
-import { serveConsul } from "../protocols/serve-consul.ts";
+import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { aResult, aService, SimulatedAgent, type Simulated } from "../support/simulated-agent.ts";
 import { waitFor } from "../support/wait-for.ts";
 

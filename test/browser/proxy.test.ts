@@ -1,7 +1,7 @@
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { serve } from "../native/harness.ts";
+import { serve } from "../protocols/native/harness.ts";
 import { expectShown, openPage, useBrowser } from "./browser.ts";
 
 useBrowser();

@@ -9,7 +9,7 @@ import { commandNames } from "../../src/cli/program.ts";
 import type { AccessToken } from "../../src/base/lib/access-token.ts";
 import { flagOf, optionNames } from "../../src/base/config/options.ts";
 import { readConfig } from "../../src/base/config/read-config.ts";
-import { serve } from "../native/harness.ts";
+import { serve } from "../protocols/native/harness.ts";
 import { rollcall } from "./commands.ts";
 import { fakeApi, type FakeAnswer } from "./fake-api.ts";
 import { servedMember } from "./served-member.ts";

@@ -1,7 +1,7 @@
 /** The real HTTP API over a member without a cluster, which names itself where it really answers. */
 
 import type { LocalMember } from "../support/local-member.ts";
-import { serve } from "../native/harness.ts";
+import { serve } from "../protocols/native/harness.ts";
 
 export async function servedMember(
   options: Parameters<typeof serve>[0] = {},

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
 import type { WatchEvent } from "../../src/client/types.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
-import { serve } from "../native/harness.ts";
+import { serve } from "../protocols/native/harness.ts";
 
 async function start() {
   const served = await serve();

@@ -12,7 +12,7 @@ import { WatchedNames } from "../../src/serving/watched-names.ts";
 import { serviceCheckId } from "../../src/state/registry/checks.ts";
 import { effective, statusOf, type Instance } from "../../src/state/registry/model.ts";
 import { timeouts } from "../../src/serving/limits.ts";
-import { Fleet } from "../probes/fleet.ts";
+import { Fleet } from "../member/probes/fleet.ts";
 import { tcpCheck } from "../support/checks.ts";
 import { deregister, register } from "../support/commands.ts";
 import { aRequest } from "../support/local-core.ts";

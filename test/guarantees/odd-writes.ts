@@ -1,7 +1,7 @@
 /** Writes with odd names, metadata and keys, in each protocol that can write them. */
 
 import fc from "fast-check";
-import { recordedKeys } from "../protocols/keys/recorded-keys.ts";
+import { recordedKeys } from "../protocols/common/keys/recorded-keys.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { host, type Endpoint } from "./driver.ts";
 import type { Protocol } from "./world.ts";

@@ -24,7 +24,7 @@ import {
   type WriteOptions,
 } from "../../src/cluster/replica/registry-member.ts";
 import type { MemberCore } from "../../src/serving/core.ts";
-import { serveNothing } from "../native/harness.ts";
+import { serveNothing } from "../protocols/native/harness.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import { LocalMember } from "../support/local-member.ts";
 import type { Endpoint } from "./driver.ts";

@@ -1,7 +1,7 @@
 /** What Consul's and Eureka's consumers read from copies, and what the link asks of the old registry for that. */
 
 import { expect, test } from "vitest";
-import { serveConsul } from "../protocols/serve-consul.ts";
+import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { countRequests } from "./counting-proxy.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
 import { protocols } from "./protocols.ts";

@@ -6,7 +6,7 @@
 import { expect, onTestFinished } from "vitest";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
-import { serve } from "../native/harness.ts";
+import { serve } from "../protocols/native/harness.ts";
 import { seededRandom } from "../support/random.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";

@@ -15,8 +15,8 @@ import {
   type LinkSettings,
 } from "../../src/links/settings.ts";
 import { LinkMetrics } from "../../src/base/observability/link-metrics.ts";
-import { serveConsul } from "../protocols/serve-consul.ts";
-import { serve } from "../native/harness.ts";
+import { serveConsul } from "../protocols/consul/serve-consul.ts";
+import { serve } from "../protocols/native/harness.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
 
 const at = (port: number, more: object = {}) => ({ host: "10.0.0.1", port, ttlMs: 600_000, ...more });

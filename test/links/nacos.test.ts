@@ -7,7 +7,7 @@ import { keyEntry, persistentRules, type Key } from "../../src/links/keys.ts";
 import { Listing } from "../../src/links/listing.ts";
 import { createRecord, recordFor } from "../../src/links/record.ts";
 import { defaultSettings, withDefaultNamespace } from "../../src/links/settings.ts";
-import { serve } from "../native/harness.ts";
+import { serve } from "../protocols/native/harness.ts";
 import { linkContext } from "./in-process.ts";
 import {
   expectEqualConfigurations,

@@ -8,7 +8,7 @@ import { Listing } from "../../src/links/listing.ts";
 import { providerOf } from "../../src/links/provider-keys.ts";
 import { Reconciler } from "../../src/links/reconciler.ts";
 import { digestOf, type Durability, type Entry } from "../../src/links/side.ts";
-import { recordedKeys } from "../protocols/keys/recorded-keys.ts";
+import { recordedKeys } from "../protocols/common/keys/recorded-keys.ts";
 
 const holdMs = 300_000;
 const fit = (value: LinkedInstance) => ({ id: value.id, value, digest: digestOf(value) });

@@ -4,8 +4,8 @@ import { Resolver } from "node:dns/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import { xdsServer } from "../../src/protocols/xds/server.ts";
-import { serveConsul } from "../protocols/serve-consul.ts";
-import { serve } from "../native/harness.ts";
+import { serveConsul } from "../protocols/consul/serve-consul.ts";
+import { serve } from "../protocols/native/harness.ts";
 import { XdsClient } from "../support/xds-client.ts";
 import { linkContext, listed, startLink } from "./in-process.ts";
 

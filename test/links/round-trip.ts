@@ -7,9 +7,9 @@ import fc from "fast-check";
 import { expect } from "vitest";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
-import { serve } from "../native/harness.ts";
+import { serve } from "../protocols/native/harness.ts";
 import { checkAsyncProperty } from "../support/property.ts";
-import { serveConsul } from "../protocols/serve-consul.ts";
+import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
 import { ask, json, type Json } from "./protocols.ts";
 

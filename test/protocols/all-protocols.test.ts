@@ -9,7 +9,7 @@ import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { nacosServer } from "../../src/protocols/nacos/server.ts";
 import { xdsServer } from "../../src/protocols/xds/server.ts";
-import { serve } from "../native/harness.ts";
+import { serve } from "./native/harness.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { NacosClient } from "../support/nacos-client.ts";
 import { XdsClient } from "../support/xds-client.ts";

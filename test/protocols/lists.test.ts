@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
-import { serve } from "../native/harness.ts";
+import { serve } from "./native/harness.ts";
 
 async function serveLists(): Promise<(target: string) => Promise<Response>> {
   const { url, register } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });

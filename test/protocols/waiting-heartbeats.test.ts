@@ -5,9 +5,9 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { eurekaRoutes } from "../../src/protocols/eureka/gateway.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { RenewalRounds, roundMs } from "../../src/serving/renewal-rounds.ts";
-import { serve, type Served } from "../native/harness.ts";
+import { serve, type Served } from "./native/harness.ts";
 import { ZooKeeperClient } from "../support/zookeeper-client.ts";
-import { listen, serveHttp } from "./serve-nacos.ts";
+import { listen, serveHttp } from "./nacos/serve-nacos.ts";
 
 type Member = Pick<Served, "core" | "member">;
 

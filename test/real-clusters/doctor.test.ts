@@ -1,4 +1,4 @@
-// What an operator reads at three in the morning. test/diagnosis/ has the other causes; full-disk.test.ts fills disks.
+// What an operator reads at three in the morning. test/api/diagnosis/ has the other causes; full-disk.test.ts fills disks.
 
 import { expect, test } from "vitest";
 import { TestCluster } from "../support/cluster.ts";

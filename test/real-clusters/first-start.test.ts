@@ -19,7 +19,7 @@ function identityOf(member: MemberProcess): IdentityFile | null {
   return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as IdentityFile) : null;
 }
 
-// test/replica/bootstrap.test.ts crashes every member at every step. Here the disk and the processes are
+// test/cluster/replica/bootstrap.test.ts crashes every member at every step. Here the disk and the processes are
 // real.
 test.each([
   ["n1", "has founded the cluster", (file: IdentityFile) => file.clusterId !== null],

@@ -78,7 +78,7 @@ async function install(): Promise<void> {
 
 /** A release refuses known failures, and names their files. One is added here, so that there always is one. */
 async function removeKnownFailures(): Promise<void> {
-  const [planted, helper] = ["test/native/faulty.test.ts", "../support/known-failure.ts"];
+  const [planted, helper] = ["test/protocols/native/faulty.test.ts", "../../support/known-failure.ts"];
   writeFileSync(join(clone, planted), `import { unlessKnown } from "${helper}";\n`);
   await run("git", ["add", planted], clone);
   await run("git", ["commit", "--quiet", "--message", "test: add a known failure"], clone);

@@ -1,5 +1,5 @@
 // The power fails at a sync or a change of a file name, on a real disk and with LevelDB. Everything
-// acknowledged must be there afterwards, and nothing may be incomplete. test/storage/crash-points.test.ts
+// acknowledged must be there afterwards, and nothing may be incomplete. test/cluster/storage/crash-points.test.ts
 // does the same on a simulated disk, at every operation.
 
 import { spawnSync } from "node:child_process";
@@ -19,7 +19,7 @@ import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts
 import { openMemberStorage } from "../../src/cluster/storage/open-member.ts";
 import { saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
 import { readSurvivor } from "../../src/cluster/storage/disaster/survivors.ts";
-import { baseAt, membership } from "../storage/machine.ts";
+import { baseAt, membership } from "../cluster/storage/machine.ts";
 import { register } from "../support/commands.ts";
 import { needsPowerShim } from "../support/needs.ts";
 import { seededRandom } from "../support/random.ts";

@@ -9,9 +9,9 @@ import { agentReach } from "../../src/state/registry/agents.ts";
 import { nodesPlace } from "../../src/state/registry/model.ts";
 import { serviceCheckId } from "../../src/state/registry/checks.ts";
 import { registryLimits as limits } from "../../src/state/registry/limits.ts";
-import { aNode, bytes, put, transaction } from "../keyspace/keys.ts";
-import { anEnvelope } from "../machine/harness.ts";
-import type { RandomEntry } from "../machine/random-commands.ts";
+import { aNode, bytes, put, transaction } from "../state/keyspace/keys.ts";
+import { anEnvelope } from "../state/machine/harness.ts";
+import type { RandomEntry } from "../state/machine/random-commands.ts";
 import { checked, report, tcpCheck, ttlCheck } from "../support/checks.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 

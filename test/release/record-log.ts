@@ -2,19 +2,19 @@
  * Records the logs, texts and limits of the newest command version, unless it has them. `./scripts/release` runs it.
  *
  * Usage: node test/release/record-log.ts [FOLDER]. The folder has `harness.ts` and `random-commands.ts` of the release
- * that is recorded, by default test/machine of this checkout.
+ * that is recorded, by default test/state/machine of this checkout.
  */
 
 import { join, resolve } from "node:path";
 import fc from "fast-check";
 import { decodeEntry, encodeCommands } from "../../src/state/machine/command-codec.ts";
-import type * as Harnesses from "../machine/harness.ts";
-import type * as RandomCommands from "../machine/random-commands.ts";
+import type * as Harnesses from "../state/machine/harness.ts";
+import type * as RandomCommands from "../state/machine/random-commands.ts";
 import { directedEntries } from "./directed-entries.ts";
 import { freeze, frozenVersions, textsAndLimitsOf } from "./frozen-literals.ts";
 import { outcomesOf, recordedLogs, writeLog, type RecordedEntry } from "./recorded-log.ts";
 
-const folder = resolve(process.argv[2] ?? join(import.meta.dirname, "../machine"));
+const folder = resolve(process.argv[2] ?? join(import.meta.dirname, "../state/machine"));
 const { Harness } = (await import(join(folder, "harness.ts"))) as typeof Harnesses;
 const { entry } = (await import(join(folder, "random-commands.ts"))) as typeof RandomCommands;
 
@@ -47,4 +47,4 @@ record(`commands-${version}`, randomEntries);
 record(`directed-${version}`, directedEntries(version));
 // A later release has the texts and limits of the earlier ones too.
 if (frozenVersions().every((one) => one < version))
-  freeze(version, await textsAndLimitsOf(join(folder, "../..")));
+  freeze(version, await textsAndLimitsOf(join(folder, "../../..")));

@@ -6,7 +6,7 @@
 
 import { expect, test } from "vitest";
 import { decodeEntry } from "../../src/state/machine/command-codec.ts";
-import { Harness } from "../machine/harness.ts";
+import { Harness } from "../state/machine/harness.ts";
 import { outcomesOf, readLog, recordedLogs } from "./recorded-log.ts";
 
 test("the command versions of all releases have a recorded log", () => {

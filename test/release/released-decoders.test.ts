@@ -12,7 +12,7 @@ import { DecodeError } from "../../src/base/lib/message-pack.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import * as today from "../../src/state/machine/command-codec.ts";
 import { versionOf } from "../../src/state/machine/versions.ts";
-import { anEnvelope } from "../machine/harness.ts";
+import { anEnvelope } from "../state/machine/harness.ts";
 import { needsCommits } from "../support/needs.ts";
 import { checkProperty } from "../support/property.ts";
 import { seededRandom } from "../support/random.ts";

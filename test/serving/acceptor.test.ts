@@ -13,7 +13,7 @@ import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { replaceRecord } from "../../src/protocols/common/records.ts";
-import { serve, type ServeOptions } from "../native/harness.ts";
+import { serve, type ServeOptions } from "../protocols/native/harness.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 

@@ -5,7 +5,7 @@ import { unknownStaleMs } from "../../src/serving/member.ts";
 import { rollcall } from "../cli/commands.ts";
 import { servedMember } from "../cli/served-member.ts";
 import { admin, aToken, aWorld } from "../guarantees/world.ts";
-import { serve, type ServeOptions } from "../native/harness.ts";
+import { serve, type ServeOptions } from "../protocols/native/harness.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 
 const asAdmin = { authorization: "Bearer admin" };

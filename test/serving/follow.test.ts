@@ -8,7 +8,7 @@ import { selectServices, serviceOf } from "../../src/serving/follow/selection.ts
 import { policies } from "../../src/serving/policy.ts";
 import { Machine } from "../../src/state/machine/machine.ts";
 import { aToken } from "../guarantees/world.ts";
-import { put, transaction } from "../keyspace/keys.ts";
+import { put, transaction } from "../state/keyspace/keys.ts";
 import { register } from "../support/commands.ts";
 import { aRequest, localCore } from "../support/local-core.ts";
 

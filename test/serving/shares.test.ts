@@ -5,7 +5,7 @@ import type { Core, Subscription } from "../../src/serving/contract.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { Shares } from "../../src/serving/shares.ts";
 import { rollcall } from "../cli/commands.ts";
-import { serve } from "../native/harness.ts";
+import { serve } from "../protocols/native/harness.ts";
 import { admin, aToken } from "../guarantees/world.ts";
 import { aRequest, localCore } from "../support/local-core.ts";
 

@@ -4,7 +4,7 @@ import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import type { Move } from "../../src/serving/contract.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { waitFor } from "../../src/serving/wait.ts";
-import { listen, serveNacos } from "../protocols/serve-nacos.ts";
+import { listen, serveNacos } from "../protocols/nacos/serve-nacos.ts";
 import { aRequest, localCore } from "../support/local-core.ts";
 import { ZooKeeperClient } from "../support/zookeeper-client.ts";
 

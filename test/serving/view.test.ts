@@ -4,8 +4,8 @@ import { expect, test, vi } from "vitest";
 import { prometheusEndpoints } from "../../src/protocols/prometheus/gateway.ts";
 import { textEndpoints } from "../../src/protocols/text/gateway.ts";
 import { unknownStaleMs } from "../../src/serving/member.ts";
-import { serve } from "../native/harness.ts";
-import { serveConsul } from "../protocols/serve-consul.ts";
+import { serve } from "../protocols/native/harness.ts";
+import { serveConsul } from "../protocols/consul/serve-consul.ts";
 
 test.each(["/v1/services/web/instances", "/text/web", "/http_sd/web"])(
   "a starting member serves %s from its disk, but does not say that no instance has a tag",

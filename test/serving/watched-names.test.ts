@@ -5,7 +5,7 @@ import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { xdsServer } from "../../src/protocols/xds/server.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { WatchedNames } from "../../src/serving/watched-names.ts";
-import { listen, serveHttp } from "../protocols/serve-nacos.ts";
+import { listen, serveHttp } from "../protocols/nacos/serve-nacos.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { XdsClient } from "../support/xds-client.ts";
 import { ZooKeeperClient } from "../support/zookeeper-client.ts";

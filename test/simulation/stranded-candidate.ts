@@ -1,5 +1,5 @@
 /**
- * A candidate that is alone in a later term (test/raft/testscripts/election/stuck-candidate.txt). Its leader
+ * A candidate that is alone in a later term (test/cluster/raft/testscripts/election/stuck-candidate.txt). Its leader
  * was paused for an election timeout, and continued before anybody voted for the candidate. The others hear
  * the leader and refuse to vote. The candidate ignores the leader, whose term is older. It can only come back
  * by answering the leader, which then learns of the later term.

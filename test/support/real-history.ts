@@ -15,7 +15,7 @@ import type { StateRecord } from "../../src/state/common/record-format.ts";
 import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts";
 import { saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
 import { openMemberStorage, type OpenedStorage } from "../../src/cluster/storage/open-member.ts";
-import { baseAt, entriesFrom, membership } from "../storage/machine.ts";
+import { baseAt, entriesFrom, membership } from "../cluster/storage/machine.ts";
 import { changesOf, recordOf, recordsIn, restoration } from "./records.ts";
 
 export const memberLimits = { segmentBytesMax: 2_000, watermarkLagEntries: 4 };

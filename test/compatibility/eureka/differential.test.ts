@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { expect, test, type TestContext } from "vitest";
-import { idOf, postedInstance, type PostedInstance } from "../../protocols/eureka-instances.ts";
+import { idOf, postedInstance, type PostedInstance } from "../../protocols/eureka/instances.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { checkAsyncProperty } from "../../support/property.ts";
 import { ShellProcess } from "../../support/shell-process.ts";

@@ -10,7 +10,7 @@ import { linkContext, listed, startLink, statusOf } from "../../links/in-process
 import { linkGrants } from "../../links/move.ts";
 import { ask, json, protocols } from "../../links/protocols.ts";
 import { expectConsulRoundTrip, expectEurekaRoundTrip } from "../../links/round-trip.ts";
-import { serve } from "../../native/harness.ts";
+import { serve } from "../../protocols/native/harness.ts";
 import { build, startServers, tokensFor } from "../clients.ts";
 import { keepCalling } from "./keep-calling.ts";
 import { startConsul, startEureka, temporaryFolder } from "./servers.ts";

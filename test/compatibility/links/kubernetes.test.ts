@@ -10,7 +10,7 @@ import { parseAllDocuments } from "yaml";
 import { linkContext, startLink } from "../../links/in-process.ts";
 import { linkGrants, startRollcall } from "../../links/move.ts";
 import { ownFields, someOf } from "../../links/round-trip.ts";
-import { serve } from "../../native/harness.ts";
+import { serve } from "../../protocols/native/harness.ts";
 import { checkAsyncProperty } from "../../support/property.ts";
 import { startKubernetes, type Json } from "./kube-apiserver.ts";
 

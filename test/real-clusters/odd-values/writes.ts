@@ -3,7 +3,7 @@
 import { operations } from "../../../src/protocols/zookeeper/operations.ts";
 import { agentHeader } from "../../../src/base/lib/agent-protocol.ts";
 import type { JuteWriter } from "../../../src/base/lib/jute.ts";
-import { recordedKeys } from "../../protocols/keys/recorded-keys.ts";
+import { recordedKeys } from "../../protocols/common/keys/recorded-keys.ts";
 import {
   http,
   nacosGrpc,

@@ -1,0 +1,152 @@
+// Living and dead providers in the simulator. For more seeds: SEED=$RANDOM FUZZ=20 npm run unit -- replica/bad-days
+
+import { describe, expect, test } from "vitest";
+import { Fleet } from "../../simulation/fleet/fleet.ts";
+import { kinds } from "../../simulation/fleet/provider.ts";
+import type { SimMember } from "../../simulation/world/member.ts";
+import { seedsFor } from "../../support/property.ts";
+
+const machines = (count: number): string[] => Array.from({ length: count }, (_, i) => `10.0.0.${i + 1}`);
+const oneMachine = (services: number): string[] => Array<string>(services).fill("10.0.1.1");
+
+/** Begins a fault, and returns how to end it. */
+type Fault = (fleet: Fleet) => () => void;
+
+const cutClients: Fault = ({ providers }) => {
+  for (const provider of providers) provider.isCutOff = true;
+  return () => providers.forEach((provider) => (provider.isCutOff = false));
+};
+
+function stop({ world }: Fleet, members: readonly SimMember[]): () => void {
+  for (const member of members) world.crash(member, true);
+  return () => members.forEach((member) => member.start());
+}
+
+function freeze({ process }: SimMember): () => void {
+  process!.pause();
+  return () => process!.resume();
+}
+
+function disks(change: Partial<Pick<SimMember["diskQueue"], "slowness" | "isHung">>): Fault {
+  return ({ world }) => {
+    for (const { diskQueue } of world.members()) Object.assign(diskQueue, change);
+    return () => world.members().forEach(({ diskQueue }) => diskQueue.heal());
+  };
+}
+
+const cutFollower: Fault = ({ world, follower }) => {
+  const others = world.members().flatMap(({ id }) => (id === follower.id ? [] : id));
+  world.network.links.split([follower.id], others, "both");
+  return () => world.network.links.heal();
+};
+
+const faults: readonly (readonly [string, number, Fault])[] = [
+  ["all clients are cut off", 100_000, cutClients],
+  ["all members are down", 82_000, (fleet) => stop(fleet, fleet.world.members())],
+  ["the leader is down", 30_000, (fleet) => stop(fleet, [fleet.leader])],
+  ["all disks sync in 2 s", 40_000, disks({ slowness: 1_000 })],
+  ["all disks hang", 25_000, disks({ isHung: true })],
+  ["a follower is frozen", 40_000, ({ follower }) => freeze(follower)],
+  ["the leader is frozen", 8_000, ({ leader }) => freeze(leader)],
+  ["a follower is cut off", 40_000, cutFollower],
+];
+
+function violationIn(day: (seed: number) => void, seed: number): string | null {
+  try {
+    day(seed);
+    return null;
+  } catch (error) {
+    return String(error);
+  }
+}
+
+/** Each test has other seeds, and so other kinds of clients. */
+function property(name: string, day: (seed: number) => void): void {
+  test.for(seedsFor(name))(`${name} (seed %i)`, (seed) => expect(violationIn(day, seed)).toBeNull());
+}
+
+describe("the living stay", () => {
+  for (const [name, lastsMs, fault] of faults)
+    property(`while ${name}, and one that dies meanwhile leaves afterwards`, (seed) => {
+      const fleet = new Fleet(seed, machines(60));
+      const end = fault(fleet);
+      fleet.random.pick(fleet.providers).die({ closes: false });
+      fleet.lateMsMax = lastsMs + 90_000;
+      fleet.pass(lastsMs);
+      end();
+      fleet.pass(65_000);
+      fleet.passUntilTheDeadHaveLeft();
+    });
+
+  property("when a balancer restarts, and the followers report it late", (seed) => {
+    const fleet = new Fleet(seed, machines(60), [kinds.nacos]);
+    const end = cutClients(fleet);
+    const { leader, providers } = fleet;
+    for (const provider of providers)
+      fleet.world.time.plan(provider.member === leader ? 0 : 900, () => provider.breakConnection());
+    fleet.pass(2_000);
+    end();
+    fleet.pass(10_000);
+  });
+
+  property("when a balancer restarts", (seed) => {
+    const fleet = new Fleet(seed, machines(60), Object.values(kinds));
+    for (const provider of fleet.providers) provider.breakConnection();
+    const end = cutClients(fleet);
+    fleet.pass(fleet.random.between(1_000, 8_000));
+    end();
+    fleet.pass(60_000);
+  });
+
+  property("when a balancer closes all connections every 45 s", (seed) => {
+    const fleet = new Fleet(seed, machines(12), [kinds.nacos]);
+    for (let round = 0; round < 8; round += 1) {
+      for (const provider of fleet.providers) provider.breakConnection();
+      fleet.pass(45_000);
+    }
+  });
+});
+
+describe("the dead leave", () => {
+  const deaths: readonly (readonly [string, readonly string[], (position: number) => boolean])[] = [
+    ["one process", machines(60), (i) => i === 7],
+    ["a machine with 30 services", [...oneMachine(30), ...machines(9)], (i) => i < 30],
+    ["a third of the fleet", machines(60), (i) => i % 3 === 0],
+    ["all five containers on a laptop", machines(5), () => true],
+  ];
+  for (const [name, hosts, dies] of deaths)
+    property(`within 0.5 s of their deadline: ${name}`, (seed) => {
+      const fleet = new Fleet(seed, hosts);
+      const closes = fleet.random.chance(0.5);
+      for (const provider of fleet.providers.filter((_, i) => dies(i))) provider.die({ closes });
+      fleet.passUntilTheDeadHaveLeft();
+    });
+
+  property("after five minutes if the whole fleet has died", (seed) => {
+    const fleet = new Fleet(seed, machines(12));
+    fleet.lateMsMax = 300_500;
+    for (const provider of fleet.providers) provider.die({ closes: true });
+    fleet.passUntilTheDeadHaveLeft();
+  });
+
+  for (const restarts of [false, true])
+    property(
+      `on time again while a member ${restarts ? "restarts again and again" : "stays dead"}`,
+      (seed) => {
+        const fleet = new Fleet(seed, machines(12), [kinds.zookeeper]);
+        const { follower, providers } = fleet;
+        const round = (): void => {
+          const start = stop(fleet, [follower]);
+          fleet.pass(5_000);
+          if (restarts) start();
+          fleet.pass(10_000);
+        };
+        fleet.lateMsMax = 300_500;
+        for (const provider of providers.slice(0, 4)) provider.die({ closes: false });
+        for (let i = 0; i < 21; i += 1) round();
+        fleet.lateMsMax = 500;
+        providers[4]!.die({ closes: false });
+        for (let i = 0; i < 3; i += 1) round();
+      },
+    );
+});

@@ -1,0 +1,183 @@
+import { expect, test } from "vitest";
+import type {
+  BootstrapIdentity,
+  PromiseQuestion,
+} from "../../../src/cluster/replica/bootstrap/bootstrap-port.ts";
+import {
+  nextStep,
+  refusal,
+  type OwnIdentity,
+  type Round,
+} from "../../../src/cluster/replica/bootstrap/bootstrap-rules.ts";
+
+const list = ["n1", "n2", "n3"].map((id) => ({ id, peerUrl: `http://${id}` }));
+
+function identity(id: string, fields: Partial<BootstrapIdentity> = {}): BootstrapIdentity {
+  return {
+    memberId: id,
+    incarnation: `${id}-a`,
+    peerUrl: `http://${id}`,
+    clientUrl: `http://${id}/client`,
+    clusterId: null,
+    promisedClusterId: null,
+    membership: null,
+    membershipIndex: 0,
+    ...fields,
+  };
+}
+
+function membershipOf(...incarnations: readonly string[]): NonNullable<BootstrapIdentity["membership"]> {
+  const members = incarnations.map((incarnation) => {
+    const id = incarnation.slice(0, 2);
+    return { id, incarnation, peerUrl: `http://${id}`, clientUrl: `http://${id}/client` };
+  });
+  return { voters: members.map(({ id }) => id), outgoing: [], learners: [], members };
+}
+
+function round(
+  own: Partial<OwnIdentity>,
+  others: readonly Partial<BootstrapIdentity>[],
+  rest?: Partial<Round>,
+): Round {
+  return {
+    own: { ...identity("n1"), ...own },
+    list,
+    seen: others.map((fields, index) => {
+      const id = fields.memberId ?? `n${index + 2}`;
+      const peer = { id, peerUrl: `http://${id}` };
+      return { peer, outcome: { kind: "response", response: identity(id, fields) } };
+    }),
+    replacedPromises: new Map(),
+    ...rest,
+  };
+}
+
+test("when all members are up, the founder draws a cluster id and asks them to replace the promises that it saw", () => {
+  expect(nextStep(round({}, [{}, { promisedClusterId: "old" }]))).toMatchObject({
+    kind: "ask",
+    drawsId: true,
+    questions: [{ replaces: null }, { replaces: "old" }],
+  });
+});
+
+test("a founder that crashed continues with the id that it had promised", () => {
+  const step = nextStep(round({ promisedClusterId: "c1" }, [{ promisedClusterId: "c1" }, {}]));
+  expect(step).toMatchObject({
+    kind: "ask",
+    drawsId: false,
+    questions: [{ peer: { id: "n3" }, replaces: null }],
+  });
+});
+
+test("an id only replaces promises that the founder saw before it drew the id", () => {
+  const seen = round({ promisedClusterId: "c1" }, [{ promisedClusterId: "other" }, {}]);
+  expect(nextStep(seen)).toMatchObject({ kind: "ask", drawsId: true });
+  const replacedPromises = new Map([["n2", "other"]]);
+  expect(nextStep({ ...seen, replacedPromises })).toMatchObject({ kind: "ask", drawsId: false });
+});
+
+test("the first membership has the addresses and incarnations that the members told", () => {
+  const promised = { promisedClusterId: "c1" };
+  expect(nextStep(round(promised, [promised, { ...promised, incarnation: "n3-b" }]))).toEqual({
+    kind: "create",
+    membership: membershipOf("n1-a", "n2-a", "n3-b"),
+  });
+});
+
+test("only the first member of the list creates the cluster", () => {
+  const own = identity("n2");
+  expect(nextStep(round(own, [{ memberId: "n1" }, { memberId: "n3" }]))).toEqual({
+    kind: "wait",
+    why: "all 3 members are up: waiting for n1 to create the cluster",
+  });
+});
+
+const running = { clusterId: "c1", membership: membershipOf("n1-a", "n2-a", "n3-a"), membershipIndex: 1 };
+
+test.each([
+  [
+    "writes the first entry after its promise",
+    { promisedClusterId: "c1" },
+    running,
+    { kind: "join", first: running.membership },
+  ],
+  [
+    "joins with an empty log if the membership has changed since",
+    { promisedClusterId: "c1" },
+    { ...running, membershipIndex: 9 },
+    { kind: "join", first: null },
+  ],
+  [
+    "joins with an empty log if it was added later",
+    {},
+    { ...running, membershipIndex: 9 },
+    { kind: "join", first: null },
+  ],
+  ["does not join if it has made a later promise", { promisedClusterId: "c2" }, running, { kind: "wait" }],
+  ["is wiped if the cluster knows another incarnation", { incarnation: "n1-b" }, running, { kind: "wiped" }],
+  [
+    "is not a member if the cluster does not know it",
+    {},
+    { ...running, membership: membershipOf("n2-a") },
+    { kind: "notMember" },
+  ],
+  ["waits if that member does not know the membership yet", {}, { clusterId: "c1" }, { kind: "wait" }],
+])("a member that meets one of a running cluster %s", (_, own, met, step) => {
+  expect(nextStep(round(own, [met, {}]))).toMatchObject(step);
+});
+
+test("one answer that holds this incarnation is enough, because other members may be behind", () => {
+  const behind = { ...running, membership: membershipOf("n1-old", "n2-a") };
+  expect(nextStep(round({}, [behind, { ...running, membershipIndex: 5 }]))).toMatchObject({ kind: "join" });
+});
+
+test("a list with members of two clusters is reported as wrong", () => {
+  const step = nextStep(round({}, [running, { ...running, clusterId: "c2" }]));
+  expect(step).toMatchObject({ kind: "wait", why: expect.stringContaining("different clusters") as unknown });
+});
+
+const question: PromiseQuestion = {
+  clusterId: "c1",
+  founder: { id: "n1", incarnation: "n1-a" },
+  replaces: null,
+  members: list,
+};
+
+test.each([
+  ["is accepted before any other promise", {}, {}, /^accepted$/],
+  [
+    "is accepted if it names the promise that it replaces",
+    { promisedClusterId: "c0" },
+    { replaces: "c0" },
+    /^accepted$/,
+  ],
+  ["that comes late is refused", { promisedClusterId: "c2" }, {}, /promised to join another cluster since/],
+  [
+    "is refused by a member that belongs to a cluster",
+    { clusterId: "c0" },
+    {},
+    /already belongs to cluster c0/,
+  ],
+  ["from another list is refused", {}, { members: list.slice(0, 2) }, /the list must be the same/],
+  [
+    "from a list in another order is refused",
+    {},
+    { members: list.toReversed() },
+    /with the same member first/,
+  ],
+  [
+    "from a member that is not the first of the list is refused",
+    {},
+    { founder: { id: "n3", incarnation: "x" } },
+    /the list must be the same/,
+  ],
+  [
+    "from a process with the same id is refused",
+    {},
+    { founder: { id: "n2", incarnation: "x" } },
+    /two processes/,
+  ],
+])("a request for a promise %s", (_, own, asked, reason) => {
+  const why = refusal({ ...identity("n2"), ...own }, list, { ...question, ...asked });
+  expect(why ?? "accepted").toMatch(reason);
+});

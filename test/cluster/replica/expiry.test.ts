@@ -1,0 +1,141 @@
+/** When a leader proposes an expiry. */
+
+import { expect, test } from "vitest";
+import { decodeCommands } from "../../../src/state/machine/command-codec.ts";
+import { defaultRaftConfig } from "../../../src/cluster/raft/config.ts";
+import type { Applier } from "../../../src/cluster/replica/driver/applier.ts";
+import type { RaftDriver, TimelessInput } from "../../../src/cluster/replica/driver/raft-driver.ts";
+import { Expiry } from "../../../src/cluster/replica/expiry/expiry.ts";
+import type { OwnTrouble } from "../../../src/cluster/replica/expiry/own-trouble.ts";
+import { Proposals } from "../../../src/cluster/replica/writes/proposals.ts";
+import { aKey, register } from "../../support/commands.ts";
+import { seededRandom } from "../../support/random.ts";
+import { replicaOptions } from "../../support/replica-options.ts";
+import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualProcess, VirtualTime } from "../../support/virtual-time.ts";
+
+/** A leader's expiry at this cluster time, with an instance that expires at 1,000. */
+function leaderAt(clusterTime: number) {
+  const facts = { deadline: 1_000 as number | null, isLeader: true };
+  const proposals = new Proposals();
+  const proposed: number[] = [];
+  let turns = 0;
+  const driver = {
+    core: { clusterTime: () => clusterTime, term: 1 },
+    get isLeader() {
+      return facts.isLeader;
+    },
+    storageFailure: null,
+    step: (input: TimelessInput) => void (input.kind === "propose" && proposed.push(input.ctx)),
+    wake: () => void (turns += 1),
+  };
+  const applier = { registry: { nextDeadline: () => facts.deadline }, base: { last: { term: 1 } } };
+  const expiry = new Expiry(
+    replicaOptions(new VirtualProcess(new VirtualTime())),
+    driver as unknown as RaftDriver,
+    applier as unknown as Applier,
+    proposals,
+    { look: () => [] } as unknown as OwnTrouble,
+  );
+  return { expiry, facts, proposals, proposed, turns: () => turns };
+}
+
+test.each([
+  ["before a lease expires", 999, {}],
+  ["when there are no leases", 5_000, { deadline: null }],
+  ["by a follower", 5_000, { isLeader: false }],
+])("no expiry is proposed %s", (_, clusterTime, changes) => {
+  const { expiry, facts, proposed } = leaderAt(clusterTime);
+  Object.assign(facts, changes);
+  expiry.tick();
+  expect(proposed).toEqual([]);
+});
+
+test("one expiry at a time is proposed, and asks for another turn when it was applied", () => {
+  const { expiry, proposals, proposed, turns } = leaderAt(1_000);
+  expiry.tick();
+  expiry.tick();
+  expect([proposed.length, turns()]).toEqual([1, 0]);
+  proposals.appended(proposed[0]!, { term: 1, index: 5 });
+  proposals.applied({ term: 1, index: 5 }, []);
+  expect(turns()).toBe(1);
+  expiry.tick();
+  expect(proposed).toHaveLength(2);
+});
+
+test("an expiry that was refused is proposed again in the next turn, but does not ask for that turn", () => {
+  const { expiry, proposals, proposed, turns } = leaderAt(1_000);
+  expiry.tick();
+  proposals.rejected(proposed[0]!, "transferring");
+  expiry.tick();
+  expect([proposed.length, turns()]).toEqual([2, 0]);
+});
+
+test("a renewed lease does not expire, even when nothing could be committed for a while and all limits were reached", () => {
+  const settings = { raft: { ...defaultRaftConfig, uncommittedBytesMax: 20_000 } };
+  const cluster = new VirtualCluster({ members: 3, random: seededRandom(6), settings });
+  const leader = cluster.waitForLeader();
+  const [follower] = cluster.ids.filter((id) => id !== leader);
+  cluster.mustSubmit(leader, register("a", { ttlMs: 4_000 }));
+  cluster.mustSubmit(leader, register("b", { ttlMs: 4_000 }));
+  cluster.messageFilter = ({ type }) => type !== "append";
+  const options = { timeoutMs: 60_000, idempotencyKey: null, by: null };
+  for (const id of [leader, follower!])
+    for (let n = 0; n < 100; n += 1)
+      cluster.replica(id).writes.submit(register(`${id}-${n}`), options, () => {});
+  cluster.time.runFor(2_000);
+
+  const renewed: boolean[] = [];
+  const renew = (id: string, instance: string): void =>
+    cluster
+      .replica(id)
+      .renewals.renew({ key: aKey(instance), incarnation: null, status: null }, 60_000, ({ ok }) =>
+        renewed.push(ok),
+      );
+  renew(leader, "a");
+  renew(follower!, "b");
+  // Past the old deadlines, but not past the renewed ones.
+  cluster.time.runFor(3_000);
+  cluster.messageFilter = () => true;
+  cluster.time.runUntil(() => renewed.length === 2, 5_000, "both renewals are answered");
+  expect(renewed).toEqual([true, true]);
+  const { registry } = cluster.replica(leader);
+  expect([registry.instance(aKey("a")), registry.instance(aKey("b"))]).not.toContain(null);
+});
+
+test("with holds off, an instance expires in time, even when the queue and the log are full of other writes", () => {
+  const settings = { raft: { ...defaultRaftConfig, uncommittedBytesMax: 500 }, pendingWritesMax: 5 };
+  const cluster = new VirtualCluster({ members: 3, random: seededRandom(5), settings });
+  const leader = cluster.waitForLeader();
+  const replica = cluster.replica(leader);
+  cluster.mustSubmit(leader, register("a", { ttlMs: 4_000 }));
+  cluster.mustSubmit(leader, { kind: "changeHolds", change: "off" });
+  const deadline = replica.registry.nextDeadline()!;
+
+  // Heartbeats arrive, but no entries: the writes reach the limit of uncommitted entries, and then fill the
+  // queue.
+  cluster.messageFilter = ({ type }) => type !== "append";
+  const options = { timeoutMs: 60_000, idempotencyKey: null, by: null };
+  for (let n = 0; n < 10; n += 1) replica.writes.submit(register(`b${n}`), options, () => {});
+  cluster.time.runFor(10_000);
+  expect(replica.isLeader).toBe(true);
+  expect(replica.waiting().writes).toBeGreaterThan(0);
+
+  const { commitIndex, lastIndex } = replica.status;
+  const expiries: number[] = [];
+  for (let index = commitIndex + 1; index <= lastIndex; index += 1) {
+    const entry = replica.core.entryAt(index);
+    if (entry?.kind !== "command") continue;
+    const [envelope] = decodeCommands(entry.payload).envelopes;
+    if (envelope?.command.kind === "expire") expiries.push(entry.clusterTime);
+  }
+  expect(expiries[0]).toBeGreaterThanOrEqual(deadline);
+  expect(expiries[0]).toBeLessThan(deadline + 100);
+  // One a second is proposed.
+  expect(expiries.length).toBeLessThan(12);
+  expect(expiries.length).toBeGreaterThan(3);
+
+  cluster.messageFilter = () => true;
+  const isGone = (): boolean => replica.registry.instance(aKey("a")) === null;
+  cluster.time.runUntil(isGone, 5_000, "the expiry");
+});

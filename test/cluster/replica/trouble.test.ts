@@ -1,0 +1,105 @@
+// When a member judges that it cannot serve, and that another one is better off.
+
+import { expect, test } from "vitest";
+import { versionBefore } from "../../../src/state/common/versions.ts";
+import { aKey, register } from "../../support/commands.ts";
+import { seededRandom } from "../../support/random.ts";
+import { VirtualCluster } from "../../support/virtual-cluster.ts";
+
+function aCluster(commandVersions = {}) {
+  const cluster = new VirtualCluster({ members: 3, random: seededRandom(11), commandVersions });
+  const leader = cluster.waitForLeader();
+  const [follower = "", other = ""] = cluster.ids.filter((id) => id !== leader);
+  // While a lease exists, the leader writes every second.
+  cluster.mustSubmit(leader, register("a", { ttlMs: 600_000 }));
+  cluster.time.runFor(4_000);
+  const member = cluster.replica(follower);
+  const reported = (): unknown => {
+    const report = { writeMs: null, isSpaceShort: false, lagMs: null, checkpoints: [] };
+    let standing: unknown;
+    member.handleRequest(leader, { kind: "report", report }, (response) => {
+      if (response.kind === "report") ({ standing } = response.report);
+    });
+    return standing;
+  };
+  /** All judgements of all members in the next minute. */
+  const troubles = () =>
+    Array.from({ length: 600 }).flatMap(() => {
+      cluster.time.runFor(100);
+      return cluster.running.flatMap((id) => cluster.replica(id).trouble() ?? []);
+    });
+  return { cluster, leader, follower, other, member, reported, troubles };
+}
+
+test("a follower whose disk hangs is behind and reports it, until it has caught up", () => {
+  const { cluster, follower, member, reported } = aCluster();
+  cluster.disks.get(follower)!.isHanging = true;
+  cluster.time.runFor(7_000);
+  expect([member.trouble(), reported()]).toEqual([{ kind: "behind", isOtherBetter: true }, "troubled"]);
+  cluster.disks.get(follower)!.isHanging = false;
+  cluster.time.runFor(1_000);
+  expect([member.trouble(), reported()]).toEqual([null, "well"]);
+});
+
+test("a follower that hears the leader, but cannot dial it, is not ready", () => {
+  const { cluster, leader, member } = aCluster();
+  cluster.canDial = (to) => to !== leader;
+  cluster.time.runFor(3_500);
+  expect(member.trouble()).toEqual({ kind: "cannotForward", isOtherBetter: true });
+  expect(member.readiness().filter(({ ok }) => !ok)).toMatchObject([
+    { name: "serving", code: "member_cut_off" },
+  ]);
+  expect(cluster.replica(leader).trouble()).toBe(null);
+});
+
+test("a member that is cut off knows of a better one only while it reaches that one", () => {
+  const { cluster, leader, follower, member } = aCluster();
+  cluster.cut(leader, follower);
+  cluster.time.runFor(6_000);
+  expect(member.trouble()).toEqual({ kind: "cutOff", isOtherBetter: true });
+  cluster.isolate(follower);
+  cluster.time.runFor(3_000);
+  expect(member.trouble()).toEqual({ kind: "cutOff", isOtherBetter: false });
+});
+
+test("a removed member knows that the others are better off", () => {
+  const { cluster, leader, follower, member } = aCluster();
+  cluster.replica(leader).admin.changeMembership({ kind: "remove", id: follower }, 5_000, () => {});
+  cluster.time.runFor(8_000);
+  expect(member.trouble()).toEqual({ kind: "removed", isOtherBetter: true });
+});
+
+test("an election and a lack of disk space are no trouble", () => {
+  const { cluster, leader, troubles } = aCluster();
+  cluster.freeBytes = () => 1;
+  cluster.crash(leader);
+  expect(troubles()).toEqual([]);
+});
+
+test("when all disks are slow, no member is better off than the slowest", () => {
+  const { cluster, follower, troubles } = aCluster();
+  for (const [id, disk] of cluster.disks) disk.syncMs = id === follower ? 7_000 : 3_000;
+  expect(new Set(troubles().map(({ isOtherBetter }) => isOtherBetter))).toEqual(new Set([false]));
+});
+
+test("when no leader can be elected, no member is better off", () => {
+  const { cluster, troubles } = aCluster();
+  cluster.messageFilter = () => false;
+  expect(new Set(troubles().map(({ isOtherBetter }) => isOtherBetter))).toEqual(new Set([false]));
+});
+
+test("beside an older member, reports have no standing, and readiness shows who is better off", () => {
+  const { cluster, follower, other, member, reported } = aCluster({ n1: versionBefore("standingReports") });
+  cluster.replica(other).setServingReport(() => ({ isReady: true, uptimeMs: 0, subscriptions: 0 }));
+  cluster.disks.get(follower)!.isHanging = true;
+  cluster.time.runFor(7_000);
+  expect([member.trouble(), reported()]).toEqual([{ kind: "behind", isOtherBetter: true }, undefined]);
+});
+
+test("the leader holds the leases of a member that cannot forward renewals", () => {
+  const { cluster, leader, follower } = aCluster();
+  cluster.mustSubmit(follower, register("b", { ttlMs: 10_000 }));
+  cluster.canDial = (to, from) => to !== leader || from !== follower;
+  cluster.time.runFor(15_000);
+  expect(cluster.replica(leader).registry.instance(aKey("b"))).not.toBe(null);
+});

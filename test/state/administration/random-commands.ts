@@ -1,0 +1,57 @@
+/** Random commands on few tokens and quotas, for the properties of the whole state machine. */
+
+import fc from "fast-check";
+import { auditActions } from "../../../src/base/lib/audit.ts";
+
+const name = fc.constantFrom("somebody", "another", "not a name");
+const digest = fc.constantFrom(..."abcdef".split("").map((digit) => digit.repeat(64)), "short");
+const ms = fc.constantFrom(0, 500, 86_400_000, -1);
+const grants = fc.array(
+  fc.record({
+    right: fc.constantFrom("read", "write", "admin"),
+    on: fc.constantFrom("services", "keys"),
+    namespace: fc.constantFrom(null, "blue"),
+    prefix: fc.constantFrom("", "ä/"),
+  }),
+  { maxLength: 3 },
+);
+
+export const administration = {
+  addToken: fc.record({
+    kind: fc.constant("addToken" as const),
+    name,
+    digest,
+    grants,
+    lifetimeMs: fc.option(ms),
+  }),
+  rotateToken: fc.record({ kind: fc.constant("rotateToken" as const), name, digest, overlapMs: ms }),
+  changeToken: fc.record({
+    kind: fc.constant("changeToken" as const),
+    name,
+    grants: fc.option(grants),
+    lifetime: fc.option(fc.record({ ms: fc.option(ms) })),
+    endsPrevious: fc.boolean(),
+  }),
+  removeToken: fc.record({ kind: fc.constant("removeToken" as const), name }),
+  setAnonymous: fc.record({
+    kind: fc.constant("setAnonymous" as const),
+    grants,
+    networks: fc.subarray(["10.0.0.0/8", "fd00::/8"]),
+  }),
+  setQuota: fc
+    .tuple(
+      fc.constantFrom(
+        { scope: "token", name: "somebody" } as const,
+        { scope: "namespace", name: "blue" } as const,
+      ),
+      fc.constantFrom(null, 1, 5),
+      fc.constantFrom(null, 2_000),
+    )
+    .map(([whose, instances, bytes]) => ({ kind: "setQuota" as const, ...whose, instances, bytes })),
+  recordAction: fc.record({
+    kind: fc.constant("recordAction" as const),
+    action: fc.constantFrom(...auditActions),
+    subject: name,
+    detail: name,
+  }),
+};
