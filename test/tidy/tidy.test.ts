@@ -1,7 +1,7 @@
 // Rules for the repository that no other tool checks.
 
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { basename, join, matchesGlob } from "node:path";
+import { basename, dirname, join, matchesGlob } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { renderPage } from "../../scripts/lib/manual.ts";
@@ -78,6 +78,13 @@ test("the top level has only the files and folders that are listed here", () => 
   ]);
   const entries = new Set(files.map((file) => file.split("/")[0] ?? file));
   expect([...entries].filter((entry) => !allowed.has(entry) && !entry.startsWith("."))).toEqual([]);
+});
+
+test("the tests are in the folders that src has, or in the suites that are listed here", () => {
+  const suites = ["browser", "compatibility", "guarantees", "real-clusters", "release", "simulation", "tidy"];
+  const others = new Set([...suites, "fixtures", "support"]);
+  const folders = new Set(tests.filter((file) => !others.has(file.split("/")[1]!)).map(dirname));
+  expect([...folders].filter((folder) => !existsSync(join(root, folder.replace("test", "src"))))).toEqual([]);
 });
 
 test("src has no index files that only export others", () => {
