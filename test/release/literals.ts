@@ -13,6 +13,7 @@ type Node = ESTree.Node;
 const ignoredFiles = [
   "machine/load",
   "machine/originals",
+  "machine/record-keys",
   "machine/versions",
   "common/due-heap",
   "keyspace/sorted-keys",

@@ -26,6 +26,7 @@ import type { RegistryEvent } from "./commands.ts";
 import { readEvent } from "./event-codec.ts";
 import { EventBlock, SingleEvent, type KeptEvent } from "./event-records.ts";
 import { Originals } from "./originals.ts";
+import { comesAfter, kindOf, numberIn } from "./record-keys.ts";
 import { findSoleKeys } from "./sole-key.ts";
 import { MachineState } from "./state.ts";
 import { UnknownCommandError } from "./command-codec.ts";
@@ -38,8 +39,8 @@ import { QuotaRecord, readQuota } from "../common/quotas.ts";
 import { Barrier } from "./barrier.ts";
 
 /**
- * @param records In order of their keys. They are read twice: events and kept results come first but are needed last,
- * and a list of them would take more of the heap than they do themselves.
+ * @param records In the order of `recordKinds`. They are read twice: events and kept results come first but are needed
+ * last, and a list of them would take more of the heap than they do themselves.
  * @param earlier The state that the new one will replace.
  */
 export function* loadState(
@@ -98,26 +99,25 @@ class Loading {
   #recordOf(key: string, bytes: Uint8Array): Recorded | null {
     const { state } = this;
     const value = fieldsOf(bytes);
-    const [kind = ""] = key.split("/", 1);
-    // The names of keys are written as they are.
-    const isOfKeys = kind === "key" || kind === "owned-key" || kind === "key-lease";
-    const [, namespace = "", name = "", last = ""] = isOfKeys ? [] : splitNames(key);
+    const kind = kindOf(key);
+    if (kind === null) throw broken(key, "its kind is unknown; a newer release may have written it");
     this.#isEmpty = false;
     switch (kind) {
       case "meta":
         return this.#readCounters(key, value);
       case "service":
-        return this.#readService(state.registry.catalog.ensure(namespace, name), key, value);
+        return this.#readService(key, value);
       case "history": {
+        const [, namespace = "", name = ""] = splitNames(key);
         const service = this.#serviceOf(namespace, name, key);
-        const event = decode(value, key, (fields) => readHistoryEvent(Number(last), fields));
+        const event = decode(value, key, (fields) => readHistoryEvent(numberIn(key), fields));
         const line = new HistoryLine(service.namespace, service.name, event);
         state.registry.histories.add(service, line);
         return line;
       }
       case "instance":
       case "registration":
-        return this.#readInstance(this.#serviceOf(namespace, name, key), last, key, value);
+        return this.#readInstance(key, value);
       case "key":
       case "owned-key": {
         const stored = decode(value, key, (fields) =>
@@ -139,12 +139,12 @@ class Loading {
       case "idempotency":
         return null;
       case "override": {
-        const retained = decode(value, key, (fields) => RetainedOverride.read(Number(namespace), fields));
+        const retained = decode(value, key, (fields) => RetainedOverride.read(numberIn(key), fields));
         state.registry.retainedOverrides.load(retained);
         return retained;
       }
       case "removed": {
-        const removed = decode(value, key, (fields) => RemovedService.read(Number(namespace), fields));
+        const removed = decode(value, key, (fields) => RemovedService.read(numberIn(key), fields));
         state.registry.removedServices.load(removed);
         return removed;
       }
@@ -178,14 +178,12 @@ class Loading {
       case "trail":
       case "trailblock": {
         const Kind = kind === "trail" ? SingleAuditEntry : AuditBlock;
-        const record = decode(value, key, (fields) => Kind.read(Number(namespace), fields));
+        const record = decode(value, key, (fields) => Kind.read(numberIn(key), fields));
         state.auditTrail.load(record);
         return record;
       }
       case "window":
         return this.#readEventBlock(key, value);
-      default:
-        throw broken(key, "its kind is unknown; a newer release may have written it");
     }
   }
 
@@ -219,21 +217,21 @@ class Loading {
       .reverse();
     this.#olderChanges.clear();
     for (const [key, bytes] of records) {
-      const [kind, number] = key.split("/", 2) as [string, string];
-      if (kind > "idempotency") break;
+      const kind = kindOf(key)!;
+      if (comesAfter(kind, "idempotency")) break;
       if (kind === "event") {
-        yield* this.#addParts(newestFirst, Number(number));
-        changed.loaded(this.#readEvent(Number(number), bytes), bytes);
+        yield* this.#addParts(newestFirst, numberIn(key));
+        changed.loaded(this.#readEvent(numberIn(key), bytes), bytes);
       }
-      if (kind === "idempotency") changed.loaded(this.#readResult(Number(number), key, bytes), bytes);
+      if (kind === "idempotency") changed.loaded(this.#readResult(key, bytes), bytes);
       yield;
     }
     yield* this.#addParts(newestFirst, Infinity);
   }
 
-  #readResult(sequence: number, key: string, bytes: Uint8Array): Recorded {
+  #readResult(key: string, bytes: Uint8Array): Recorded {
     const kept = decode(fieldsOf(bytes), key, (fields) =>
-      KeptResult.read(sequence, fields, (result) => this.#originals.result(result)),
+      KeptResult.read(numberIn(key), fields, (result) => this.#originals.result(result)),
     );
     this.state.keptResults.load(kept);
     return kept;
@@ -241,8 +239,7 @@ class Loading {
 
   #readLeases([key, bytes]: StateRecord): void {
     const { leases, changed } = this.state.registry;
-    const [, number] = splitNames(key);
-    const block = decode(fieldsOf(bytes), key, (fields) => leases.readBlock(Number(number), fields));
+    const block = decode(fieldsOf(bytes), key, (fields) => leases.readBlock(numberIn(key), fields));
     changed.loaded(block, bytes);
   }
 
@@ -256,13 +253,18 @@ class Loading {
     return counters;
   }
 
-  #readService(service: Service, key: string, value: Uint8Array): Recorded {
+  #readService(key: string, value: Uint8Array): Recorded {
+    const [, namespace = "", name = ""] = splitNames(key);
+    const service = this.state.registry.catalog.ensure(namespace, name);
     decode(value, key, (fields) => service.read(fields));
     this.#expected.delete(service);
     return service;
   }
 
-  #readInstance(service: Service, id: string, key: string, value: Uint8Array): Recorded {
+  #readInstance(key: string, value: Uint8Array): Recorded {
+    const [, namespaceInKey = "", nameInKey = "", id = ""] = splitNames(key);
+    const service = this.#serviceOf(namespaceInKey, nameInKey, key);
+    // The service's own strings, which all its instances share.
     const { namespace, name } = service;
     const registration = decode(value, key, (fields) => {
       const holdsChange = key.startsWith("registration/");
@@ -288,7 +290,6 @@ class Loading {
     const { revision } = registration.instance;
     const at = fields.integer();
     const change = { revision, at, line: readHistoryEvent(revision, fields), service, registration };
-    // The counters are known here: `meta` comes before `registration`.
     if (this.#isInWindow(revision)) return void this.#changesOfInstances.push(change);
     const older = this.#olderChanges.get(service) ?? [];
     older.push(change);
@@ -314,7 +315,7 @@ class Loading {
     this.#addChange(new ServiceChange(service, { at, line, event: kept }, registration), service);
   }
 
-  /** Its key comes after those of the counters and the keys. Its first events may have left the window. */
+  /** Its first events may have left the window. */
   #readEventBlock(key: string, value: Uint8Array): Recorded {
     const block = decode(value, key, (fields) =>
       EventBlock.read(fields, (event) => this.#originals.event(event)),
@@ -356,6 +357,7 @@ class Loading {
     return change;
   }
 
+  /** Needs the counters: see `recordKinds`. */
   #isInWindow(revision: number): boolean {
     const { counters } = this.state.registry;
     return revision > counters.revision - counters.events;
