@@ -199,14 +199,14 @@ async function waitForChange(
   lookEveryMs?: number,
 ): Promise<boolean> {
   const seen = seenRevision(call);
-  if (seen === null || !(await reaches(call, awaited, () => revision() >= seen))) return false;
+  if (seen === null || !(await catchesUp(call, awaited, () => revision() >= seen))) return false;
   if (revision() !== seen) return false;
   await waitUntil(call, awaited, () => revision() !== seen, lookEveryMs);
   return true;
 }
 
 /** Resolves with whether this member has reached the client's index, or does so shortly. */
-export async function reaches(
+export async function catchesUp(
   call: ConsulCall,
   awaited: readonly Changing[],
   isReached: () => boolean,

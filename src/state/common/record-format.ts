@@ -33,7 +33,7 @@ export function checksumOf(bytes: Uint8Array): number {
 }
 
 /** Whether the bytes are those that were encoded for this key. */
-export function isWhole([key, bytes]: StateRecord): boolean {
+export function isIntact([key, bytes]: StateRecord): boolean {
   return bytes.length >= checksumBytes && checksumOf(bytes) === (crc32(fieldsOf(bytes), crc32(key)) | 0);
 }
 

@@ -12,7 +12,7 @@ import {
 import {
   areEqual,
   checksumOf,
-  isWhole,
+  isIntact,
   RecordTotals,
   type StateRecord,
   type Totals,
@@ -162,7 +162,7 @@ class ChunkReader {
     this.#base = chunk.base;
     this.#announced = chunk.totals;
     for (const record of chunk.records) {
-      if (!isWhole(record)) throw new Error(`the record ${record[0]} is damaged`);
+      if (!isIntact(record)) throw new Error(`the record ${record[0]} is damaged`);
       this.#totals.add(checksumOf(record[1]));
     }
     return chunk.records;

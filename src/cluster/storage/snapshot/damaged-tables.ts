@@ -39,11 +39,11 @@ function isWholeTable(table: Buffer): boolean {
   const footer = new Reader(table, table.length - footerBytes);
   const indexes = [footer.block(), footer.block()];
   return indexes.every(
-    (index) => isWhole(table, index) && blocksIn(table, index).every((block) => isWhole(table, block)),
+    (index) => isIntact(table, index) && blocksIn(table, index).every((block) => isIntact(table, block)),
   );
 }
 
-function isWhole(table: Buffer, { start, length }: Block): boolean {
+function isIntact(table: Buffer, { start, length }: Block): boolean {
   const end = start + length + 1;
   if (end + 4 > table.length) return false;
   // LevelDB stores the checksum rotated, and with a constant added.

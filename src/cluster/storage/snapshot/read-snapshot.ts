@@ -4,7 +4,7 @@ import type { StateSnapshot } from "../../replica/ports.ts";
 import {
   areEqual,
   checksumOf,
-  isWhole,
+  isIntact,
   RecordTotals,
   type StateRecord,
 } from "../../../state/common/record-format.ts";
@@ -81,7 +81,7 @@ export function* readSnapshot(store: RecordStore): DiskSteps<LoadedSnapshot | nu
       const end = page.at(-1);
       if (end === undefined) break;
       for (const record of page) {
-        if (!isWhole(record)) throw new DiskError("failed", `the record ${record[0]} is damaged`);
+        if (!isIntact(record)) throw new DiskError("failed", `the record ${record[0]} is damaged`);
         found.add(checksumOf(record[1]));
       }
       pages.push(packed(page));

@@ -18,7 +18,7 @@ import type {
 import {
   areEqual,
   checksumOf,
-  isWhole,
+  isIntact,
   RecordTotals,
   type StateRecord,
   type Totals,
@@ -291,7 +291,7 @@ export class SnapshotReceiver implements SnapshotSink {
     const isExpected = base.last.index === last.index && base.last.term === last.term;
     if (this.#isOver || this.#isSpoiled || position !== this.#chunks || !isExpected) return false;
     for (const record of records) {
-      if (!isWhole(record) || record[0] === summaryKey) return false;
+      if (!isIntact(record) || record[0] === summaryKey) return false;
       this.#totals.add(checksumOf(record[1]));
     }
     this.#chunks += 1;
@@ -301,6 +301,6 @@ export class SnapshotReceiver implements SnapshotSink {
 }
 
 function mustBeWhole(record: StateRecord): void {
-  if (!isWhole(record))
+  if (!isIntact(record))
     throw new DiskError("failed", `the record ${record[0]} of the state snapshot is damaged`);
 }

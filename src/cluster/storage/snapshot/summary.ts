@@ -5,7 +5,7 @@
 
 import { decode, DecodeError } from "../../../base/lib/message-pack.ts";
 import type { LogBase } from "../../raft/types.ts";
-import { encodeRecord, fieldsOf, isWhole, type Totals } from "../../../state/common/record-format.ts";
+import { encodeRecord, fieldsOf, isIntact, type Totals } from "../../../state/common/record-format.ts";
 import { mustHaveOurFormat, type Owner, storageFormat } from "../identity.ts";
 import { baseToArray, readBase } from "../log-base.ts";
 
@@ -39,7 +39,7 @@ export function encodeSummary({ owner, base, totals, isReceived }: SnapshotSumma
  * Null when the bytes are not what was written. Throws StorageRefusal when the snapshot has another format.
  */
 export function decodeSummary(bytes: Uint8Array): SnapshotSummary | null {
-  if (!isWhole([summaryKey, bytes])) return null;
+  if (!isIntact([summaryKey, bytes])) return null;
   try {
     return decode(fieldsOf(bytes), "snapshot summary", (fields) => {
       mustHaveOurFormat(fields.integer(), "the state snapshot");

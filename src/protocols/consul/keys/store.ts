@@ -8,7 +8,7 @@ import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model
 import { recordConsumer } from "../../common/keys/consumer-keys.ts";
 import { selectKeys } from "../../common/keys/key-selection.ts";
 import { anyKey } from "../../../serving/follow/selection.ts";
-import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
+import { catchesUp, queryHeaders, seenRevision, waitMsOf } from "../blocking.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys, setKey, revisionOf, treeOf, type Change } from "./change.ts";
@@ -53,7 +53,7 @@ async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number>
   const keyRevision = (): number | null =>
     range.end === undefined ? (caller.view.key(range.name)?.modRevision ?? null) : null;
   const seen = seenRevision(call);
-  const isWaiting = seen !== null && (await reaches(call, [anyKey()], () => caller.view.revision >= seen));
+  const isWaiting = seen !== null && (await catchesUp(call, [anyKey()], () => caller.view.revision >= seen));
   const revision = keyRevision();
   if (!isWaiting) return revision ?? caller.view.revision;
   const changes = caller.core.shared(RecentChanges);
