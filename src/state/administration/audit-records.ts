@@ -53,7 +53,7 @@ export class SingleAuditEntry extends AuditRecord {
     this.#sequence = sequence;
   }
 
-  /** It comes after `meta`, where older releases end with the right advice. */
+  /** This key must sort after `meta`, so that an older release asks for an upgrade before it meets this record. */
   override get recordKey(): string {
     return `trail/${numberKey(this.#sequence)}`;
   }

@@ -42,7 +42,7 @@ function readSecret(fields: FieldReader): Secret {
 }
 
 export class AnonymousRecord extends Recorded {
-  /** It comes after `meta`, where older releases end with the right advice. */
+  /** This key must sort after `meta`, so that an older release asks for an upgrade before it meets this record. */
   override readonly recordKey = "tokenless";
   readonly stored: AnonymousGrants;
 

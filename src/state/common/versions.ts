@@ -74,7 +74,7 @@ export const ruleVersions = {
   labelsCountInEvents: 7,
   /** The commands on stored tokens and quotas, and the audit trail. */
   administration: 7,
-  /** A state that was upgraded has a record that stops older releases with the right advice. */
+  /** A state that was upgraded has a record that makes older releases stop and ask for an upgrade. */
   barrier: 7,
 
   /** The histories of all services share one budget, and their records lose the events that the window has dropped. */

@@ -57,7 +57,7 @@ export class StoredKey extends Recorded implements Key {
     return this.#owner;
   }
 
-  /** Older releases cannot read the owner. They read `meta` before `owned-key`, and end there with the right advice. */
+  /** Older releases cannot read the owner. `owned-key` sorts after `meta`, so they ask for an upgrade first. */
   override get recordKey(): string {
     return `${this.#owner === null ? "key" : "owned-key"}/${this.name}`;
   }

@@ -1,5 +1,5 @@
 /**
- * Stops an earlier release with the right advice, when it is started on an upgraded state.
+ * Makes an earlier release stop and ask for an upgrade, when it is started on an upgraded state.
  *
  * A release reads records in order of their keys, and learns the version only from `meta`. Before that it would fail on
  * fields that it does not know, as if the folder were damaged. A barrier comes first, and has a kind that the release

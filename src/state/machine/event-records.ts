@@ -42,7 +42,7 @@ export class EventBlock extends Recorded {
     changed.remove(this);
   }
 
-  /** It comes after `meta`, where older releases end with the right advice. */
+  /** This key must sort after `meta`, so that an older release asks for an upgrade before it meets this record. */
   override get recordKey(): string {
     return `window/${numberKey(this.events[0]!.event.revision)}`;
   }

@@ -78,7 +78,7 @@ export class Registration extends Recorded {
     return this.suspicion?.cause === "protection";
   }
 
-  /** Older releases cannot read the change. They read `meta` before it, and end there with the right advice. */
+  /** Older releases cannot read the change. `registration` sorts after `meta`, so they ask for an upgrade first. */
   override get recordKey(): string {
     return `${this.holdsChange ? "registration" : "instance"}/${keyText(this.instance)}`;
   }
