@@ -16,7 +16,7 @@ export interface Instance {
   readonly scheme?: string | null;
   readonly version?: string | null;
   readonly zone?: string | null;
-  /** Its share of the calls, 0-10000. With 0 it gets none. */
+  /** Its share of the calls, 0 to 65,535. With 0 it gets none. */
   readonly weight: number;
   readonly tags: readonly string[];
   readonly metadata: Readonly<Record<string, string>>;
@@ -96,7 +96,7 @@ export interface DeclarationChange {
   readonly scheme?: string | undefined;
   readonly version?: string | undefined;
   readonly zone?: string | undefined;
-  /** Its share of the calls, 0-10000. Default 1. */
+  /** Its share of the calls, 0 to 65,535. Default 1. */
   readonly weight?: number | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly metadata?: Readonly<Record<string, string>> | undefined;

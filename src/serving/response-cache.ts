@@ -11,7 +11,7 @@ import type { Rights } from "./rights.ts";
 export const responseCacheBytesMax = 64 * 1024 * 1024;
 
 /** Reads of keys get this share of the cache. Every write outdates all of them, so they must not push out the lists. */
-const keysShare = 1 / 16;
+export const keysShare = 1 / 16;
 
 /** What an entry costs beside its bytes and its name, roughly: its other fields and the map's own memory. */
 const entryOverheadBytes = 512;

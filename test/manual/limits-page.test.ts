@@ -17,7 +17,7 @@ import { framedBytesMax } from "../../src/protocols/native/watch/frames.ts";
 import { auditKinds } from "../../src/base/lib/audit.ts";
 import { measuredServicesMax } from "../../src/base/observability/service-metrics.ts";
 import { longJobsMax } from "../../src/serving/long-work.ts";
-import { responseCacheBytesMax } from "../../src/serving/response-cache.ts";
+import { keysShare, responseCacheBytesMax } from "../../src/serving/response-cache.ts";
 import { connectionLimits } from "../../src/serving/listeners/http/http-server.ts";
 import { defaultReplicaSettings as replica } from "../../src/cluster/replica/settings.ts";
 import { emptyHeapBytes, heapLimitOfRegistry } from "../../src/cluster/runtime/memory.ts";
@@ -172,24 +172,24 @@ const local = [
   ],
   [
     "Changes that wait for delivery to watches",
-    "those from which a watch resumes",
+    "the same as for the changes from which a watch resumes: see [Retention](#retention)",
     "serving/follow/cursor.ts",
   ],
   [
-    "Encoded lists, snapshots for watches, and in a sixteenth of it, reads of keys",
-    size(responseCacheBytesMax),
+    "The response cache for lists, snapshots for watches, and reads of keys",
+    `${size(responseCacheBytesMax)}. Reads of keys may use ${size(responseCacheBytesMax * keysShare)} of it`,
     "serving/response-cache.ts",
   ],
   ["Long lists that wait to be built", count(longJobsMax), "serving/long-work.ts"],
   [
     "Encoded changes for watches",
-    `those of ${size(framedBytesMax)} of changes`,
+    `the encodings of ${size(framedBytesMax)} of changes`,
     "protocols/native/watch/frames.ts",
   ],
   ["Record of clients and consumers", "[Teams](#teams)", "serving/clients.ts"],
   [
     "Indexes of the gateways, and the schedule of checks",
-    `a few entries for each instance, so ${guard}`,
+    `a few entries for each instance, so ${guard} limits them too`,
     "protocols/common/instance-feed.ts",
   ],
   [
@@ -211,8 +211,9 @@ const local = [
 
 const totals = [
   "## What a member keeps",
-  `Everything has a total bound, or stops growing when the [memory guard](operations.md#memory) finds a voter full. The
-first table is the same on all members, and is in each backup.`,
+  `Except for unread HTTP responses, everything has a total bound, or stops growing when the
+[memory guard](operations.md#memory) finds a voter full. The data in the first table is the same on all members, and is in
+each backup.`,
   ...[replicated, local].map((rows) =>
     table(
       `| ${rows === local ? "On each member" : "Replicated"} | Bound | In \`src/\` |`,
@@ -233,7 +234,7 @@ test("src/manual/limits.md has the limits that the code enforces", async () => {
     ...Object.entries(sections).map(
       ([title, rows]) => `## ${title}\n\n${table("| | Limit |", Object.entries(rows))}`,
     ),
-    "## Adjustable limits\n\nThese [options](options.md) apply to each member. 0 means no limit.",
+    "## Adjustable limits\n\nThese [options](options.md) apply to each member. For the two rate limits, 0 means no limit. The other three\nlimits cannot be turned off.",
     table(
       "| Option | Default |",
       adjustable.map((name) => [`\`--${flagOf(name)}\``, options[name].shownDefault]),

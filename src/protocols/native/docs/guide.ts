@@ -56,7 +56,7 @@ export const guide: readonly GuideSection[] = [
       "Any member serves any request. If a member does not respond, or returns a `retryable` error, try another member.",
       "Bodies are JSON in UTF-8. Fields that end in `Ms` are milliseconds. Times are RFC 3339 in UTC.",
       `Names of services and ids of instances (${serviceNameRule}) are percent-encoded in a path: "team/pay" is team%2Fpay. Names of namespaces have ${nameRule}.`,
-      "`/v1/services/...` is the namespace `default`. The same paths exist under `/v1/namespaces/{namespace}/services/...`.",
+      "`/v1/services/...` is the token's default namespace, which is usually `default`. The same paths exist under `/v1/namespaces/{namespace}/services/...`.",
       "Unknown fields and parameters are refused. The error suggests the closest known name.",
       `A body may be up to ${kib(bodySizes.bytesMax)}, and up to ${mib(bodySizes.bulkBytesMax)} for \`/v1/batch\` and \`/v1/renewals\`. It may be nested up to ${bodySizes.depthMax} levels deep.`,
       "If the cluster has tokens, send `Authorization: Bearer TOKEN`, or the token as the password of Basic authentication.",
