@@ -171,7 +171,7 @@ function isSequential({ change }: Write): boolean {
   return "isSequential" in change && change.isSequential;
 }
 
-/** What new data announce depends on the node that has the path: on its lease, and on a drain. */
+/** `setData` reads the lease and the drain of its node. So it cannot share a batch with an earlier delete of that path. */
 function readsOldNode({ operation, path }: Write, deleted: ReadonlySet<string>): boolean {
   return operation === operations.setData && deleted.has(path);
 }
