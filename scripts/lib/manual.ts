@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { Marked, Parser, TextRenderer, type Token } from "marked";
 import type { Plugin } from "vite";
-import { manualAddress, type Manual, type ManualPage } from "../../src/base/lib/manual.ts";
+import { languageOf, manualAddress, type Manual, type ManualPage } from "../../src/base/lib/manual.ts";
 
 const folder = fileURLToPath(new URL("../../src/manual/", import.meta.url));
 
@@ -52,7 +52,10 @@ export function renderPage(name: string, markdown: string): ManualPage {
         const [isPage, file, anchor] = /^([\w-]+\.md)?(?:#(.+))?$/.exec(href) ?? [];
         // A member does not serve the other files of the repository.
         if (isPage === undefined) return `<span title="${escape(pathInRepository(href))}">${text}</span>`;
-        return `<a href="${manualAddress(file === undefined ? name : nameOf(file), anchor)}">${text}</a>`;
+        const target = file === undefined ? name : nameOf(file);
+        // An English page names a translation in the language of that translation.
+        const lang = languageOf(target) === "en" ? "" : ` lang="${languageOf(target)}"`;
+        return `<a href="${manualAddress(target, anchor)}"${lang}>${text}</a>`;
       },
       image: () => "",
       html: ({ text }) => escape(text),

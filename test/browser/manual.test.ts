@@ -32,3 +32,29 @@ test("the link of a problem opens its section, and so does a link from there", a
   await page.getByRole("link", { name: "add learners" }).first().click();
   await expect.poll(() => topOf("Add and remove members")).toBeCloseTo(16, -1);
 });
+
+test("a page in Chinese is reached by a link, by the address of a section, and by a search", async (context) => {
+  const page = await openPage(context);
+  const { clientUrl } = getCluster().member("n1");
+  const article = page.getByRole("article");
+  const topOf = async (name: string): Promise<number | undefined> =>
+    (await page.getByRole("heading", { name, exact: true }).boundingBox())?.y;
+  await page.goto(`${clientUrl}/#/manual/from-nacos`);
+  await article.getByRole("link", { name: "简体中文" }).click();
+  await expect.poll(() => article.getAttribute("lang")).toBe("zh-CN");
+  await expectAccessible(page);
+  await article.getByRole("link", { name: "已支持的接口" }).click();
+  await article.getByRole("link", { name: "实例", exact: true }).click();
+  await expect.poll(() => topOf("实例")).toBeCloseTo(16, -1);
+  await page.reload();
+  await expect.poll(() => topOf("实例")).toBeCloseTo(16, -1);
+
+  const search = page.getByLabel("Search the manual");
+  const languages = (): Promise<(string | null)[]> =>
+    article.getByRole("listitem").evaluateAll((items) => items.map((item) => item.getAttribute("lang")));
+  await search.fill("serviceNameParam");
+  await expect.poll(languages).toEqual(["en", "zh-CN"]);
+  await search.fill("重新打包");
+  await article.getByRole("link", { name: "Nacos 兼容说明: 导入和导出" }).click();
+  await expect.poll(() => topOf("导入和导出")).toBeCloseTo(16, -1);
+});

@@ -15,6 +15,11 @@ export interface ManualPage {
   readonly html: string;
 }
 
+/** For the attribute `lang`. The name of a page in Chinese ends with `-zh`. */
+export function languageOf(page: string): "en" | "zh-CN" {
+  return page.endsWith("-zh") ? "zh-CN" : "en";
+}
+
 /** The fragment that follows a member's URL. */
 export function manualAddress(page = "", anchor = ""): string {
   return `#/manual/${page}/${anchor}`.replace(/\/+$/, "");

@@ -1,7 +1,7 @@
 /** The manual of this release. It needs neither a token nor a leader, and is loaded when it is first opened. */
 
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
-import { manualAddress, type Manual, type ManualPage as Page } from "../../base/lib/manual.ts";
+import { languageOf, manualAddress, type Manual, type ManualPage as Page } from "../../base/lib/manual.ts";
 import type { App } from "../app.ts";
 import { findSections, sectionsOf } from "../manual-search.ts";
 
@@ -54,7 +54,12 @@ function Contents({ manual, current }: { readonly manual: Manual; readonly curre
         <div key={title}>
           <p>{title}</p>
           {pages.map(({ name, title }) => (
-            <a key={name} href={manualAddress(name)} aria-current={name === current ? "page" : undefined}>
+            <a
+              key={name}
+              href={manualAddress(name)}
+              lang={languageOf(name)}
+              aria-current={name === current ? "page" : undefined}
+            >
               {title}
             </a>
           ))}
@@ -70,7 +75,7 @@ function Article({ page, anchor }: { readonly page: Page; readonly anchor: strin
     queueMicrotask(() => document.getElementById(`manual-${anchor}`)?.scrollIntoView());
   }, [page, anchor]);
   // The markup comes from this release's own pages, never from a user.
-  return <article dangerouslySetInnerHTML={{ __html: page.html }} />;
+  return <article lang={languageOf(page.name)} dangerouslySetInnerHTML={{ __html: page.html }} />;
 }
 
 function Results({ manual, search }: { readonly manual: Manual; readonly search: string }) {
@@ -80,8 +85,8 @@ function Results({ manual, search }: { readonly manual: Manual; readonly search:
     <article>
       <h1>{found.length === 0 ? "No section has these words" : "Sections with these words"}</h1>
       <ul class="plain results">
-        {found.map(({ address, title, excerpt }) => (
-          <li key={address}>
+        {found.map(({ address, language, title, excerpt }) => (
+          <li key={address} lang={language}>
             <a href={address}>{title}</a>
             <p class="quiet">{excerpt}</p>
           </li>
