@@ -2,11 +2,12 @@
 
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
+import { licencesPlugin } from "./lib/licences.ts";
 import { manualPlugin } from "./lib/manual.ts";
 
 export default defineConfig(({ mode }) => ({
   root: fileURLToPath(new URL("../src/console", import.meta.url)),
-  plugins: [manualPlugin],
+  plugins: [manualPlugin, licencesPlugin],
   // Relative, so that a proxy can serve the console below a path.
   base: "./",
   // By this, src/base/lib/own-command.ts tells a checkout from an installed package.
@@ -17,7 +18,6 @@ export default defineConfig(({ mode }) => ({
     assetsDir: "console",
     // The content security policy allows no data: URLs in style sheets.
     assetsInlineLimit: 0,
-    license: { fileName: "LICENSES.txt" },
     modulePreload: false,
     // In kB. The manual is above the default of 500, and is loaded on demand.
     chunkSizeWarningLimit: 1_000,

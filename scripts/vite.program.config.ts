@@ -1,9 +1,11 @@
 // Builds the `rollcall` command into dist/cli/, with the libraries that it uses. Each `import()` becomes a file of its
 // own, so a process loads only the command and the protocols that it runs.
 
+import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
 import { defineConfig, type Plugin } from "vite";
-import manifest from "../package.json" with { type: "json" };
+import { licencesPlugin } from "./lib/licences.ts";
 
 /** The rest of the package consists of ES modules. */
 const markAsCommonJs: Plugin = {
@@ -13,14 +15,26 @@ const markAsCommonJs: Plugin = {
   },
 };
 
+/** src/cli/keep-code.ts reads this file after an upgrade has deleted the parts. */
+const packParts: Plugin = {
+  name: "pack-parts",
+  generateBundle(_options, bundle) {
+    const parts = Object.values(bundle).flatMap((output) =>
+      output.type === "chunk" && !output.isEntry ? [[`./${basename(output.fileName)}`, output.code]] : [],
+    );
+    const source = gzipSync(JSON.stringify(Object.fromEntries(parts)));
+    this.emitFile({ type: "asset", fileName: "parts.json.gz", source });
+  },
+};
+
 export default defineConfig({
   root: fileURLToPath(new URL("..", import.meta.url)),
   publicDir: false,
-  plugins: [markAsCommonJs],
+  plugins: [markAsCommonJs, packParts, licencesPlugin],
   ssr: {
     noExternal: true,
-    // LevelDB has native code, so npm installs it.
-    external: Object.keys(manifest.dependencies),
+    // LevelDB has native code, so it is loaded from node_modules.
+    external: ["level"],
     // jsonc-parser's `main` hides its imports from bundlers.
     resolve: { mainFields: ["module", "main"] },
   },
@@ -28,7 +42,6 @@ export default defineConfig({
     ssr: true,
     outDir: "dist/cli",
     target: "node22",
-    license: { fileName: "LICENSES.txt" },
     // Node reads the maps only with --enable-source-maps. Stack traces then name lines of src/.
     sourcemap: true,
     rolldownOptions: {
@@ -37,6 +50,8 @@ export default defineConfig({
         // An `import` of one of Node's modules also loads what Node would load on first use, such as the WebSocket
         // client. With `require`, a start takes 15 % less processor time and 5 MiB less memory.
         format: "commonjs",
+        // The sources are modules, which are always strict.
+        strict: true,
         entryFileNames: "[name].js",
         // src/base/config/package.ts relies on this depth.
         chunkFileNames: "parts/[name]-[hash].js",

@@ -14,20 +14,21 @@ COPY package.json package-lock.json ./
 COPY scripts/node/package.json scripts/node/
 RUN npm ci --ignore-scripts --no-audit --no-fund --workspaces=false
 COPY tsconfig.json ./
-COPY scripts/vite.program.config.ts scripts/vite.config.ts scripts/
-COPY scripts/lib/manual.ts scripts/lib/
+COPY scripts/vite.program.config.ts scripts/vite.config.ts scripts/sbom.ts scripts/
+COPY scripts/lib/licences.ts scripts/lib/manual.ts scripts/lib/
 COPY src src
-RUN npm run build
+RUN npm run build && node scripts/sbom.ts "$(node --print process.versions.node)" > dist/sbom.cdx.json
 
 FROM node:24-bookworm-slim AS dependencies
 WORKDIR /build
 COPY package.json package-lock.json ./
 COPY scripts/node/package.json scripts/node/
 # Without the workspace, which pins Node for checkouts: the image has its own.
-RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund --workspaces=false
+# A member loads only LevelDB from here. The other libraries are in the bundle, and these copies let scanners see them.
+RUN npm ci --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund --workspaces=false
 
 FROM node:24-bookworm-slim AS system
-# Of Node, a member needs only the program: not npm, yarn and the headers.
+# Of Node, a member needs only the program: not npm, yarn and the headers. Its licence stays in /usr/local/LICENSE.
 RUN find /usr/local/bin -mindepth 1 ! -name node -delete && \
     rm -rf /usr/local/lib/node_modules /usr/local/include /usr/local/share /opt/*
 # A named volume takes over the owner of the folder that it is mounted on, so these must be there and belong to uid 1000.
@@ -40,7 +41,7 @@ LABEL org.opencontainers.image.title="rollcall" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=system / /
 WORKDIR /app
-COPY package.json ./
+COPY package.json LICENSE ./
 COPY --from=dependencies /build/node_modules node_modules
 COPY --from=build /build/dist dist
 COPY scripts/docker/rollcall /usr/local/bin/rollcall

@@ -37,6 +37,9 @@ async function main(): Promise<void> {
   // There is nowhere left to report it.
   process.stderr.on("error", () => {});
 
+  // A checkout runs its sources, whose names do not change.
+  if (import.meta.url.endsWith(".js")) (await import("./keep-code.ts")).keepCode();
+
   const { run } = await import("./program.ts");
   const status = await run(process.argv.slice(2));
   // A pipe takes 64 KiB at a time. Wait for the rest, or it would be lost.

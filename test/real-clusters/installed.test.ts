@@ -34,6 +34,7 @@ import { XdsClient } from "../support/xds-client.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const version = "9.8.7";
+const platform = `${process.platform}-${process.arch}`;
 const env = {
   // Without what `npm run` and ./scripts/test have set for the checkout.
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^npm_|^TEST_REPORT$/i.test(name))),
@@ -55,7 +56,7 @@ let installation: Promise<void> | undefined;
 beforeEach((context) => {
   // The release lists the changes since the last of them.
   needsCommits(context, ...Object.values(releases));
-  needs(context, "ps");
+  needs(context, "ps", "sha256sum");
   return (installation ??= install());
 }, 600_000);
 
@@ -65,10 +66,10 @@ async function install(): Promise<void> {
   installed = join(app, "node_modules/rollcall");
   await run("git", ["clone", "--quiet", root, clone], folder);
   // The dependencies are there already, and not older than the list of them.
-  symlinkSync(join(root, "node_modules"), join(clone, "node_modules"));
+  await run("cp", ["-a", join(root, "node_modules/."), join(clone, "node_modules")], folder);
   utimesSync(join(clone, "package-lock.json"), 0, 0);
   await removeKnownFailures();
-  await run("./scripts/release", [version, "--tested", "--no-image"], clone);
+  await run("./scripts/release", [version, "--tested", "--no-image", "--one-archive"], clone);
 
   mkdirSync(app);
   writeFileSync(join(app, "package.json"), `{ "name": "app", "private": true }`);
@@ -193,7 +194,6 @@ function neededNode(): string {
 /** Installs the first version that `engines` allows from npm. Resolves with the path of the program. */
 async function oldestNode(): Promise<string> {
   const oldest = `${neededNode()}.0`;
-  const platform = `${process.platform}-${process.arch}`;
   const name = platform === "darwin-arm64" ? `node-bin-${platform}` : `node-${platform}`;
   const prefix = join(folder, "oldest-node");
   await run("npm", [
@@ -284,20 +284,92 @@ test("the example services of the built program register themselves", async () =
   expect(await services()).toContain("payments");
 });
 
-test("every file of the built program finds what it imports, and has the licences of its libraries beside it", async () => {
+test("every file of the built program is strict code, and finds what it imports", async () => {
   const parts = join(installed, "dist/cli/parts");
   const files = readdirSync(parts).filter((file) => file.endsWith(".js"));
   const imports = files.map((file) => `import ${JSON.stringify(join(parts, file))};\n`);
   writeFileSync(join(app, "parts.mjs"), `${imports.join("")}console.log("loaded");`);
   expect(await run(process.execPath, ["parts.mjs"])).toBe("loaded\n");
 
+  const isStrict = (file: string) => readFileSync(join(parts, file), "utf8").startsWith('"use strict";');
+  expect(files.filter((file) => !isStrict(file))).toEqual([]);
+});
+
+/** The components of the SBOM in this folder, such as "express@5.3.0". */
+function sbomOf(packageFolder: string): readonly string[] {
+  const { components } = JSON.parse(readFileSync(join(packageFolder, "dist/sbom.cdx.json"), "utf8")) as {
+    components: { name: string; version: string }[];
+  };
+  return components.map((component) => `${component.name}@${component.version}`);
+}
+
+test("every bundled library has its notices in the package, and the SBOM and npm list it at that version", async () => {
+  const parts = join(installed, "dist/cli/parts");
+  const files = readdirSync(parts).filter((file) => file.endsWith(".js"));
   const code = files.map((file) => readFileSync(join(parts, file), "utf8")).join("\n");
   const origins = code.matchAll(/^\/\/.*node_modules\/((?:@[\w.-]+\/)?[\w.-]+)\//gm);
   const libraries = [...new Set(Array.from(origins, ([, name = ""]) => name))];
   expect(libraries).toContain("zod");
-  const licences = readFileSync(join(installed, "dist/cli/LICENSES.txt"), "utf8");
-  expect(libraries.filter((name) => !licences.includes(`## ${name} - `))).toEqual([]);
-  expect(libraries.filter((name) => existsSync(join(app, "node_modules", name)))).toEqual([]);
+  const licences = ["cli", "console"]
+    .map((bundle) => readFileSync(join(installed, "dist", bundle, "LICENSES.txt"), "utf8"))
+    .join("");
+  expect([...libraries, "preact"].filter((name) => !licences.includes(`## ${name} - `))).toEqual([]);
+  // @bufbuild/protobuf has this notice only in a comment.
+  expect(licences).toContain("Copyright 2008 Google Inc.");
+
+  const bundled = Array.from(licences.matchAll(/^## (\S+) - (\S+) /gm), ([, name, its]) => `${name}@${its}`);
+  const sbom = sbomOf(installed);
+  expect(bundled.filter((library) => !sbom.includes(library))).toEqual([]);
+  const listed = await run("npm", ["ls", "--all", "--parseable", "--long"]);
+  const seen = listed.split("\n").map((line) => line.split(":")[1]);
+  expect(sbom.filter((library) => !seen.includes(library))).toEqual([]);
+});
+
+/** Runs the manual's commands for the archive, with `system` in the place of the root folder. */
+async function installArchive(system: string): Promise<void> {
+  for (const place of ["opt", "usr/local/bin"]) mkdirSync(join(system, place), { recursive: true });
+  const page = readFileSync(join(installed, "src/manual/getting-started.md"), "utf8");
+  const commands = (/^```sh archive\n(.*?)^```$/ms.exec(page)?.[1] ?? "")
+    .replaceAll("sudo ", "")
+    .replaceAll("linux-x64", platform)
+    .replaceAll(/ \/(?=opt|usr)/g, ` ${system}/`);
+  const checked = await run("bash", ["-ec", commands], join(clone, "release", version));
+  expect(checked.match(/: OK$/gm)).toHaveLength(4);
+}
+
+test("the archive runs dev, serve and agent without Node on the path, also after its files are deleted", async () => {
+  const system = join(folder, "system");
+  await installArchive(system);
+  const [bin, unpacked] = [join(system, "usr/local/bin"), join(system, "opt/rollcall")];
+  symlinkSync((await run("bash", ["-c", "command -v readlink"])).trim(), join(bin, "readlink"));
+  // As in the systemd units.
+  const start = (args: string) => new ShellProcess(`/usr/bin/env -i PATH=${bin} rollcall ${args}`);
+  const node = (await run(join(unpacked, "node/node"), ["--print", "process.versions.node"])).trim();
+  expect(sbomOf(unpacked)).toEqual([...sbomOf(installed), `node@${node}`]);
+  const named = ["LICENSE", "node/LICENSE", "dist/cli/LICENSES.txt", "scripts/deploy/rollcall.service"];
+  expect(named.filter((file) => !existsSync(join(unpacked, file)))).toEqual([]);
+
+  const base = await freePortRun([1, 2, 3, 4, 5, 101]);
+  const at = (offset: number): string => `127.0.0.1:${base + offset}`;
+  const cluster = start(`dev --members 1 --data ${system}/dev --port ${base}`);
+  await cluster.printed("Ctrl-C stops all members");
+  const page = await fetch(`http://${at(1)}`, { headers: { accept: "text/html" } });
+  expect(await page.text()).toContain("/console/");
+
+  const addresses = `--listen ${at(2)} --peer-listen ${at(3)} --consul-listen ${at(4)}`;
+  const member = start(`serve --id n1 --data ${system}/n1 --members n1=http://${at(3)} ${addresses}`);
+  await member.printed("became leader");
+  writeFileSync(`${system}/db.hcl`, 'service { name = "db", port = 5432 }');
+  await start(
+    `agent --config-file ${system}/db.hcl --advertise 127.0.0.7 --http-port ${base + 5} --dns-port -1 --server ${at(4)}`,
+  ).printed("node registered");
+
+  // Both requests need code that is loaded on first use.
+  rmSync(join(system, "opt"), { recursive: true });
+  const exported = await fetch(`http://${at(2)}/v1/configurations/export`);
+  expect(await exported.text()).toContain("PK\u0005\u0006");
+  const filtered = await fetch(`http://${at(5)}/v1/agent/services?filter=Service matches "^d"`);
+  expect(await filtered.json()).toMatchObject({ db: { Port: 5432 } });
 });
 
 test("a stack trace of the built program names functions, and with source maps the lines of src/", async () => {
@@ -312,7 +384,9 @@ test("a stack trace of the built program names functions, and with source maps t
 
 test("there are no tests and no second Node in it, and the README's links lead to files of the package", () => {
   const files = readdirSync(join(app, "node_modules"), { recursive: true, encoding: "utf8" });
-  expect(files.filter((file) => /^rollcall.*\.test\.ts$|\/bin\/node$/.test(file))).toEqual([]);
+  expect(
+    files.filter((file) => /^rollcall\/(?!node_modules\/).*\.test\.ts$|\/bin\/node$/.test(file)),
+  ).toEqual([]);
   const readme = readFileSync(join(installed, "README.md"), "utf8");
   const links = [...readme.matchAll(/\]\((?!\w+:|#)([^)#\s]+)/g)].map(([, link = ""]) => link);
   expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
@@ -331,6 +405,8 @@ test("a Node that is too old is told so in one sentence", async () => {
 test("a release has its version everywhere, is tagged with what has changed, and leaves nothing uncommitted", async () => {
   expect(await run(join(app, "node_modules/.bin/rollcall"), ["--version"])).toContain(version);
   expect(readdirSync(join(clone, "release", version))).toEqual([
+    "SHA256SUMS",
+    `rollcall-${version}-${platform}.tar.gz`,
     `rollcall-${version}.tgz`,
     `rollcall-chart-${version}.tgz`,
     `rollcall-client-${version}.tgz`,

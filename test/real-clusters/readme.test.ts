@@ -11,7 +11,7 @@
  * - `gateways`: not here, but in gateways-page.test.ts.
  * - `checkout`: not here. start.test.ts runs ./scripts/start.
  * - `trial`: not here. scripts/docker/try runs the same block of the page on deployment.
- * - `install`: not here. installed.test.ts installs the package.
+ * - `install`, `archive`: not here. installed.test.ts builds and installs the package and the archive.
  * - `develop`: not run, because it would run this test. Everything that it names must exist.
  */
 
@@ -79,7 +79,7 @@ function shape(output: string): string[] {
 test("every block of commands says how it is run", () => {
   const kinds = new Set(blocks().map(({ kind }) => kind));
   expect(kinds).toEqual(
-    new Set(["checkout", "trial", "install", "start", "try", "gateways", "example", "develop"]),
+    new Set(["checkout", "trial", "install", "archive", "start", "try", "gateways", "example", "develop"]),
   );
 });
 

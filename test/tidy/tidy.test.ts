@@ -143,6 +143,16 @@ test("the lock file is complete, so that `npm ci` works on every platform", () =
   expect(missing, "npm run lock").toEqual([]);
 });
 
+test("the package brings along each library that has dependencies, so that npm installs the versions in the bundle", () => {
+  type Entry = { dependencies?: Record<string, string>; bundleDependencies?: string[] };
+  const read = (file: string): unknown => JSON.parse(readFileSync(join(root, file), "utf8"));
+  const { dependencies = {}, bundleDependencies } = read("package.json") as Entry;
+  const { packages } = read("package-lock.json") as { packages: Record<string, Entry> };
+  expect(bundleDependencies).toEqual(
+    Object.keys(dependencies).filter((name) => packages[`node_modules/${name}`]?.dependencies !== undefined),
+  );
+});
+
 test("every document that is mentioned is in the repository", () => {
   const documents = new Set(files.map((file) => basename(file)));
   const missing = files
