@@ -7,7 +7,8 @@ import { toZooKeeperError, zooKeeperErrors } from "./errors.ts";
 import { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import { operations } from "./operations.ts";
 import { serveRead, type Reader } from "./reads.ts";
-import type { DoneWrite, Pipeline } from "./pipeline.ts";
+import type { Pipeline } from "./pipeline.ts";
+import type { DoneWrite } from "./write-command.ts";
 import { readWrite, WriteFailed, type Write } from "./writes.ts";
 
 export async function writeTogether(
