@@ -30,7 +30,7 @@ export const facts = {
   disabled: `${factPrefix}disabled`,
   /** A link's copy of a persistent instance. The copy itself has a lease. */
   persistent: `${factPrefix}persistent`,
-  /** Connections at several members may provide the address: see `provided-address.ts`. */
+  /** Connections at several members may provide the address: see `shared-address.ts`. */
   shared: `${factPrefix}shared`,
 } as const;
 

@@ -1,74 +1,40 @@
 /**
- * An address that one gRPC connection provides in a service.
+ * An address that one gRPC connection provides in a service. Other connections may provide it too: `shared-address.ts`
+ * has the states of the instance. These are the states of this connection:
  *
- * Several connections may provide the same address, at different members: each worker of a pre-forking server
- * registers it. The address is listed while any of them is open. The last one to register owns the instance, and marks
- * it as shared. Before the owner removes a shared instance, it announces that, and another connection takes over.
+ * ```
+ *               provide                      the instance needs a takeover
+ *   paused ─────────────────▶ providing ─────────────────────────────────▶ restoring
+ *          ◀─────────────────           ◀─────────────────────────────────
+ *           withdraw, abandon                the registration has ended
+ * ```
+ *
+ * `provide` and `withdraw` pause first and wait for a restoration, so that it cannot overtake their own write.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { isCopy } from "../../base/lib/link-marks.ts";
 import { isInForce } from "../../state/common/versions.ts";
-import { keyText } from "../../state/registry/data/registration.ts";
-import type { RegistryEvent } from "../../state/machine/commands.ts";
 import type { Declaration, Instance, InstanceKey } from "../../state/registry/model.ts";
-import type { Caller, Core } from "../../serving/contract.ts";
-import { selectServices } from "../../serving/follow/selection.ts";
+import type { Caller } from "../../serving/contract.ts";
 import type { Departure, PresentInstance } from "../../serving/presence.ts";
-import { factOf, facts } from "./instances.ts";
+import type { ProvidedAddresses } from "./provided-addresses.ts";
 import { deregister, isOfConnection, register } from "./registrations.ts";
-
-/** How long the owner of a shared instance waits for another connection to take over. */
-const handOverMs = 1_000;
+import { announceLeaving, handOverMs, markedAsShared, needsTakeOver, sharingOf } from "./shared-address.ts";
 
 /** How long an instance outlasts its connection, so that the leader sees whether many broke together. */
 const breakMs = 250;
-
-/** The values of the fact `shared`. */
-const [shared, leaving] = ["true", "leaving"];
-
-/** The addresses of all connections at one member, so that a change of an instance finds its providers. */
-export class ProvidedAddresses {
-  readonly writer: Caller;
-  readonly #byKey = new Map<string, readonly ProvidedAddress[]>();
-
-  constructor(core: Core) {
-    this.writer = core.own;
-    this.writer.follow(selectServices(), {
-      changed: (_, events) => events.forEach((event) => this.#restore(event)),
-    });
-  }
-
-  add(address: ProvidedAddress): void {
-    const key = keyText(address.key);
-    this.#byKey.set(key, [...(this.#byKey.get(key) ?? []), address]);
-  }
-
-  delete(address: ProvidedAddress): void {
-    const key = keyText(address.key);
-    const others = this.#byKey.get(key)?.filter((one) => one !== address) ?? [];
-    if (others.length > 0) this.#byKey.set(key, others);
-    else this.#byKey.delete(key);
-  }
-
-  #restore(event: RegistryEvent): void {
-    if (event.type !== "put" && event.type !== "delete") return;
-    for (const address of this.#byKey.get(keyText(event.type === "put" ? event.instance : event)) ?? [])
-      address.restore();
-  }
-}
 
 export class ProvidedAddress {
   readonly key: InstanceKey;
   readonly #all: ProvidedAddresses;
   /** The connection's session. */
   readonly #session: string;
-  /** Null unless the connection provides the address. */
+  /** Null while paused. */
   #declared: Declaration | null = null;
   /** Registers again, so that the instance still counts for the connection's token. */
   #restorer: Caller;
-  /** The registration that `restore` has under way. It never rejects. */
+  /** The registration that is under way while restoring. It never rejects. */
   #restoring: Promise<unknown> | null = null;
 
   constructor(all: ProvidedAddresses, key: InstanceKey, session: string) {
@@ -117,10 +83,8 @@ export class ProvidedAddress {
     const present = this.#present;
     if (present?.session !== this.#session) return;
     const { incarnation } = present;
-    const changes = { metadata: [[facts.shared, leaving]] } as const;
-    const notice = { kind: "patch", ...this.key, changes, incarnation, ifRevision: null } as const;
     const handsOver =
-      factOf(present.declared, facts.shared) !== undefined && (await caller.attempt(notice)).ok;
+      sharingOf(present) !== "alone" && (await announceLeaving(caller, this.key, incarnation));
     const which = { incarnation, ...(departure !== null && { isDisconnect: true as const }) };
     if (departure === "broken" && isInForce("holds", caller.view))
       return deregister(caller, this.key, { ...which, afterMs: handsOver ? handOverMs : breakMs });
@@ -137,7 +101,8 @@ export class ProvidedAddress {
   /** Registers again if the address is missing or about to leave. After a failure, the next renewal calls it again. */
   restore(): void {
     const declared = this.#declared;
-    const isNeeded = (present: Instance | null): boolean => this.#needsRegistration(present);
+    const isNeeded = (present: Instance | null): boolean =>
+      this.#declared !== null && needsTakeOver(present, this.#session);
     if (declared === null || this.#restoring !== null || !isNeeded(this.#present)) return;
     // `#restoring` must be set before the registration begins.
     this.#restoring = Promise.resolve()
@@ -148,14 +113,6 @@ export class ProvidedAddress {
         () => this.restore(),
         () => {},
       );
-  }
-
-  #needsRegistration(present: Instance | null): boolean {
-    if (this.#declared === null) return false;
-    if (present === null || isCopy(present.declared.metadata)) return true;
-    if (present.session === this.#session) return false;
-    // Another protocol keeps the instance for as long as it renews it.
-    return isOfConnection(present) ? factOf(present.declared, facts.shared) !== shared : present.suspect;
   }
 
   async #register(
@@ -170,17 +127,16 @@ export class ProvidedAddress {
         present !== null &&
         isOfConnection(present) &&
         !this.#isDeserted(present) &&
-        (present.session !== session || factOf(present.declared, facts.shared) !== undefined);
-      const metadata = isShared ? [...declared.metadata, [facts.shared, shared] as const] : declared.metadata;
-      return { declared: updated({ ...declared, metadata }), session };
+        (present.session !== session || sharingOf(present) !== "alone");
+      return { declared: updated(isShared ? markedAsShared(declared) : declared), session };
     });
   }
 
   /** Whether no connection provides the instance any more, and only a hold keeps it. */
-  #isDeserted({ declared }: Instance): boolean {
+  #isDeserted(present: Instance): boolean {
     const { view, member } = this.#all.writer;
     const isOverdue = (view.deadline(this.key) ?? Infinity) <= member.clusterNow() + breakMs;
-    return isOverdue && factOf(declared, facts.shared) === undefined;
+    return isOverdue && sharingOf(present) === "alone";
   }
 
   async #pause(): Promise<void> {
