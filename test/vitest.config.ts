@@ -65,6 +65,8 @@ export default defineConfig({
     // The default leaves one core unused.
     maxWorkers: "100%",
     fsModuleCache: true,
+    // Only with --coverage. Files that no test has loaded are listed too.
+    coverage: { include: ["src/**/*.ts"], exclude: ["**/dist/**"], reporter: ["text-summary", "html"] },
     // Show the whole difference.
     diff: { expand: false, truncateThreshold: 0 },
     // A spy or a variable that is left over would affect the next test.
