@@ -28,19 +28,48 @@ type Step = {
 
 const quickClusters = ["leases", "readme", "restart"].map((name) => `real-clusters/${name}.test.ts`);
 
+/** The quick tests leave out these unit test files. */
+const longFiles = [
+  // Exhaustive matrices.
+  "guarantees/matrix",
+  "guarantees/odd-input",
+  "guarantees/quotas",
+  // Minutes of simulated time, or many random logs.
+  "cluster/replica/bad-days",
+  "member/probes/holds",
+  "member/probes/simulation",
+  "serving/spreading",
+  "state/machine/replay",
+  "state/machine/twin",
+  // Real processes.
+  "cli/process",
+  "client/package",
+  "cluster/storage/kill",
+  "cluster/transport/tls",
+  "links/gate",
+];
+const withoutLongFiles = longFiles.map((name) => `--exclude=test/${name}.test.ts`);
+/** They also leave out each test whose name ends in "(long)". */
+const withoutLongTests = String.raw`--testNamePattern=^(?!.*\(long\)$)`;
+
 const steps: readonly Step[] = [
   { name: "format", what: "formatting", script: "format:check", repair: "npm run format" },
   { name: "types", what: "types" },
   { name: "lint", what: "lint: imports, purity, promises" },
   { name: "dead-code", what: "dead code and dependencies" },
   // With a process for each file, --all proves that no test depends on what another file left behind.
-  { name: "unit", what: "unit tests", isVitest: true, tiers: { quick: {}, all: { args: ["--isolate"] } } },
+  {
+    name: "unit",
+    what: "unit tests",
+    isVitest: true,
+    tiers: { quick: { args: [...withoutLongFiles, withoutLongTests] }, all: { args: ["--isolate"] } },
+  },
   {
     name: "simulation",
     what: "simulation",
     isVitest: true,
     isBackground: true,
-    tiers: { quick: { env: { SHORT_SIMULATION: "1" } }, all: {} },
+    tiers: { quick: { args: [withoutLongTests], env: { SHORT_SIMULATION: "1" } }, all: {} },
   },
   {
     name: "cluster",
@@ -64,7 +93,8 @@ function whenOf(step: Step): string {
 
 const help = `Usage: ./scripts/test [--all] [--only STEP] ...
 
-Runs the static checks, the unit tests, a short simulation and a few real clusters. That needs only Node and npm.
+Runs the static checks, the unit tests without the long ones, a short simulation and a few real clusters.
+That needs only Node and npm.
 A test that lacks something on this machine, such as curl or openssl, is listed as "not run".
 The last line is \`N passed, N failed\`.
 
@@ -76,7 +106,7 @@ The last line is \`N passed, N failed\`.
 Steps:
 ${steps.map((step) => `  ${step.name.padEnd(15)}${step.what}${whenOf(step)}`).join("\n")}
 
-To run single test files: npm run unit -- raft (all files whose path contains "raft").
+To run single test files: npm run unit -- raft (all files whose path contains "raft", with their long tests).
 To record golden files: npm run unit -- -u`;
 
 function refuse(message: string): never {

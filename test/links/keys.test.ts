@@ -295,7 +295,7 @@ test("a link is incomplete while a copied queue is too far ahead of ZooKeeper's 
   await expect.poll(() => statusOf(context)).toMatchObject({ state: "in sync" });
 });
 
-test("`links reverse` warns of a queue that would not go on in order", async () => {
+test("`links reverse` warns of a queue that would not go on in order (long)", async () => {
   const { home, from, context, copy } = await serveQueue("out");
   await from.create("/jobs/job-0000200000");
   await copy();

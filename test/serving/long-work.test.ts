@@ -20,7 +20,7 @@ test("the work for a client that has gone is dropped", async () => {
   await expect(work).rejects.toMatchObject({ code: "unavailable" });
 });
 
-test("beyond the most long jobs a request is refused, and the member's own work goes ahead of them all", async () => {
+test("beyond the most long jobs a request is refused, and the member's own work goes ahead of them all (long)", async () => {
   let isOver = false;
   const jobs = Array.from({ length: longJobsMax + 1 }, () =>
     inTurns(
@@ -38,7 +38,7 @@ test("beyond the most long jobs a request is refused, and the member's own work 
   expect(new Set(await Promise.all(jobs))).toEqual(new Set(["done"]));
 });
 
-test("the rest of a write is never refused, holds up no pushed list, and ends with its client", async () => {
+test("the rest of a write is never refused, holds up no pushed list, and ends with its client (long)", async () => {
   const output = new PassThrough();
   const endless = () =>
     restOfWriteInTurns(

@@ -166,12 +166,14 @@ test("every document that is mentioned is in the repository", () => {
 });
 
 test("links in Markdown files lead to files and headings that exist", () => {
+  const pages = new Map<string, ReturnType<typeof renderPage>>();
   const leadsSomewhere = (file: string, link: string): boolean => {
     const [path = "", anchor] = link.split("#");
     const target = path === "" ? join(root, file) : join(root, file, "..", path);
     if (!existsSync(target)) return false;
     if (anchor === undefined) return true;
-    return renderPage("", readFileSync(target, "utf8")).headings.some((heading) => heading.anchor === anchor);
+    if (!pages.has(target)) pages.set(target, renderPage("", readFileSync(target, "utf8")));
+    return pages.get(target)!.headings.some((heading) => heading.anchor === anchor);
   };
   const broken = files
     .filter((file) => file.endsWith(".md"))

@@ -39,7 +39,7 @@ test("a member takes rollcall.json as it is", () => {
   expect(readConfig({ flags: {}, env: {}, file }).insecure).toBe("no");
 });
 
-test("the manual's commands make the files that Kubernetes and compose.yml read, and no others for the containers", (context) => {
+test("the manual's commands make the files that Kubernetes and compose.yml read, and no others for the containers (long)", (context) => {
   needs(context, "openssl");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-deploy-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));

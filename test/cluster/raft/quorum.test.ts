@@ -36,7 +36,7 @@ test("the value of a quorum is the one that counting finds", () => {
   });
 });
 
-test("any two quorums of a membership share a member", () => {
+test("any two quorums of a membership share a member (long)", () => {
   checkProperty(
     "raft/quorum",
     5000,

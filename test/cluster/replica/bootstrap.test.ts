@@ -52,7 +52,7 @@ test("no member writes anything while a listed member is down, and the reported 
   await runUntilFounded(world, trio);
 });
 
-test("a crash of any member at any step is healed by starting again", async () => {
+test("a crash of any member at any step is healed by starting again (long)", async () => {
   const whole = new BootstrapWorld(trio);
   startAll(whole, trio);
   const length = await runUntilFounded(whole, trio);
@@ -118,7 +118,7 @@ async function chaos(seed: number, { wipes }: Chaos): Promise<BootstrapWorld> {
   return world;
 }
 
-test("lost, repeated and late messages and crashes in any order end in one cluster", async () => {
+test("lost, repeated and late messages and crashes in any order end in one cluster (long)", async () => {
   let members = 0;
   for (const seed of seeds) {
     const world = await chaos(seed, { wipes: false });
@@ -132,7 +132,7 @@ test("lost, repeated and late messages and crashes in any order end in one clust
   expect(members).toBe(seeds.length * trio.length);
 });
 
-test("there are never two clusters, even if disks are wiped in the middle", async () => {
+test("there are never two clusters, even if disks are wiped in the middle (long)", async () => {
   let founded = 0;
   for (const seed of seeds) {
     try {

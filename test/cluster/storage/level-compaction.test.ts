@@ -9,7 +9,7 @@ import { promiseOf, wait } from "../../../src/cluster/storage/steps.ts";
 
 const mebibyte = 1024 * 1024;
 
-test("large records that were deleted leave the disk", { timeout: 120_000 }, async () => {
+test("large records that were deleted leave the disk (long)", { timeout: 120_000 }, async () => {
   const root = mkdtempSync(join(tmpdir(), "rollcall-compaction-"));
   const store = await promiseOf(wait<RecordStore>((done) => new LevelStores(root).open(1, done)));
   onTestFinished(async () => {

@@ -287,7 +287,7 @@ test("a damaged or lost LevelDB is rebuilt from the log", async () => {
   }
 });
 
-test("when any byte of LevelDB changes, the snapshot is complete, an earlier one, or not used", async () => {
+test("when any byte of LevelDB changes, the snapshot is complete, an earlier one, or not used (long)", async () => {
   const seed = Number(process.env["SEED"] ?? 1);
   const random = seededRandom(seed);
   const storage = await newMember();

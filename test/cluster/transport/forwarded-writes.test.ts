@@ -130,7 +130,7 @@ test("forwarded writes find the peer again after its restart", async () => {
   expect(await ask(n1, "n2", write())).toEqual({ kind: "response", response: committed });
 });
 
-test("a forwarded write whose asker gave up while the peer was paused is dropped", async () => {
+test("a forwarded write whose asker gave up while the peer was paused is dropped (long)", async () => {
   const limits = { linkHeartbeatMs: 300 };
   const n1 = await startPeer("n1", { limits });
   const n2 = await startChild("n2", [n1.member], { limits, blockedPaths: ["/peer/request"] });

@@ -396,7 +396,7 @@ test("a request over the limit of requests in flight is not sent", async () => {
   );
 });
 
-test("a request whose asker gave up while the peer was paused is dropped", async () => {
+test("a request whose asker gave up while the peer was paused is dropped (long)", async () => {
   const n1 = await startPeer("n1");
   const n2 = await startChild("n2", [n1.member]);
   n1.network.setPeers([n2.member]);

@@ -212,7 +212,7 @@ test("a chunk that cannot be stored ends the transfer", async () => {
   expect(failure?.message).toBe("a chunk could not be written: no space");
 });
 
-test("a slow disk slows the sender: it does not read far ahead", async () => {
+test("a slow disk slows the sender: it does not read far ahead (long)", async () => {
   // On a busy machine, a chunk of this size takes longer than the usual silence here.
   const limits = { snapshotBytesPerSecond: 1e9, linkHeartbeatMs: 1000 };
   const { leader, follower } = await startPair({ limits });

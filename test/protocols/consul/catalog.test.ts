@@ -186,7 +186,7 @@ test("an event reaches those who wait for it", async () => {
   expect((await next).names).toEqual(["v1", "v2"]);
 });
 
-test("large events push old ones out, and never fill their key", async () => {
+test("large events push old ones out, and never fill their key (long)", async () => {
   const { ask } = await serveConsul();
   for (let i = 0; i < 150; i += 1)
     expect((await ask("PUT", `/event/fire/e${i}`, "x".repeat(8_192))).status).toBe(200);

@@ -139,7 +139,7 @@ test("what is no longer kept is compacted, for reads and for watches", async () 
   expect((await client.ask("range", { key: bytes("a/x"), revision: compactRevision })).count).toBe(1);
 });
 
-test("an idle watcher can resume at its compact_revision for long, and all kept revisions stay watchable", async () => {
+test("an idle watcher can resume at its compact_revision for long, and all kept revisions stay watchable (long)", async () => {
   const { client, member } = await serveEtcd();
   const writeOthers = async (count: number): Promise<void> => {
     for (let i = 0; i < count; i += 1)
@@ -521,7 +521,7 @@ test("a watch with the revision of another cluster is told to start over, and on
   expect((await watch.next()).events).toMatchObject([{ kv: { modRevision: 4 } }]);
 });
 
-test("a client can cancel thousands of calls without losing its connection", async () => {
+test("a client can cancel thousands of calls without losing its connection (long)", async () => {
   const { client } = await serveEtcd();
   const watch = client.watch();
   watch.send({ create: below });

@@ -235,7 +235,7 @@ test("a deleted configuration keeps its history, names who deleted it, and can b
   expect((await asAnn("POST", "/G/app/restore")).status).toBe(404);
 });
 
-test("the configurations that were deleted first are forgotten when the deleted ones take too much space", async () => {
+test("the configurations that were deleted first are forgotten when the deleted ones take too much space (long)", async () => {
   const { own } = await serveConfigurations();
   for (let i = 1; i <= 7; i += 1) {
     await own("PUT", `/G/${i}`, { content: "x".repeat(1_500_000) });

@@ -134,7 +134,7 @@ async function send(
   }
 }
 
-test("no malformed request ends in a 500, and what is refused changes nothing", async () => {
+test("no malformed request ends in a 500, and what is refused changes nothing (long)", async () => {
   const served = await serve();
   await served.register("a1");
   let refused = 0;

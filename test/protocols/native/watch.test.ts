@@ -308,7 +308,7 @@ test("a snapshot installed by the member resets every stream", async () => {
   expect(reset?.["services"].web).toHaveLength(3);
 });
 
-test("a client that reads too slowly gets a snapshot, and ends with the right state", async () => {
+test("a client that reads too slowly gets a snapshot, and ends with the right state (long)", async () => {
   const served = await serve({ watchLimits: { bufferBytesMax: 16_384 } });
   const { member } = served;
   const watching = await watch(served, "?service=web");
@@ -416,7 +416,7 @@ test("a drain ends when the watches have been sent the change, and not before", 
   expect(event).toMatchObject({ type: "put", revision: 2, instance: { status: "draining" } });
 });
 
-test("a drain does not wait for ever for a client that reads nothing", async () => {
+test("a drain does not wait for ever for a client that reads nothing (long)", async () => {
   // Without a sync between them, all changes go to the watch in one piece, which is more than the kernel
   // buffers.
   const served = await serve({ watchLimits: { bufferBytesMax: 1_024, syncEveryMs: 3_600_000 } });
@@ -438,7 +438,7 @@ test("HEAD shows what a watch would answer with, and ends", async () => {
   expect(response.headers["content-type"]).toBe("text/event-stream");
 });
 
-test("hundreds of streams each get every change once, even if some come and go", async () => {
+test("hundreds of streams each get every change once, even if some come and go (long)", async () => {
   const served = await serve();
   const { member } = served;
   const streams = await Promise.all(

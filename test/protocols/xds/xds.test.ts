@@ -382,7 +382,7 @@ test("a host name whose DNS server hangs does not hold up names of other domains
   expect(names.addressOf("a.hangs.example")).toBeNull();
 });
 
-test("a stream that asks for one large service under hundreds of names is refused", async () => {
+test("a stream that asks for one large service under hundreds of names is refused (long)", async () => {
   const { xdsPort, member } = await serveXds();
   for (let port = 1; port <= 2_500; port += 1)
     member.commit(register(`a${port}`, { host: "10.0.0.1", port }, "web"));

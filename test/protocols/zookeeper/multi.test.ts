@@ -48,14 +48,14 @@ async function multi(client: ZooKeeperClient, ...parts: Part[]): Promise<number[
   return errors;
 }
 
-test("reads of 17 MB are served, and reads of 100 MB are refused on a connection that stays open", async () => {
+test("reads of 17 MB are served, and reads of 100 MB are refused on a connection that stays open (long)", async () => {
   const { client } = await serveZooKeeper();
   await client.create("/large", "x".repeat(1e6));
   await expect(client.ask("multiRead", together(reads("/large", 100)))).rejects.toThrow("badArguments");
   expect((await client.askForBytes("multiRead", together(reads("/large", 17)))).length).toBeGreaterThan(17e6);
 });
 
-test("the responses that wait for all clients have one bound, and a response that was read no longer counts", async () => {
+test("the responses that wait for all clients have one bound, and a response that was read no longer counts (long)", async () => {
   const { client, connect } = await serveZooKeeper({ watchLimits: { unreadBytesMax: 12e6 } });
   await client.create("/large", "x".repeat(1e6));
   const read = (one: ZooKeeperClient) => one.ask("multiRead", together(reads("/large", 12)));
@@ -118,7 +118,7 @@ test("setACL responds with its Stat although another session has deleted the nod
   );
 });
 
-test("a response waits for the events of its own session, and for no others", async () => {
+test("a response waits for the events of its own session, and for no others (long)", async () => {
   const { client: idle, connect, member } = await serveZooKeeper();
   const [modest, ...busy] = await Promise.all(Array.from({ length: 41 }, connect));
   await Promise.all([watchTree(modest!, "/own"), ...busy.map((client) => watchTree(client, "/tree"))]);

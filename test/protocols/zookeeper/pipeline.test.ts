@@ -176,7 +176,7 @@ async function answerTo(client: ZooKeeperClient, { operation, write }: Request):
   return body.toString("hex").replaceAll(client.session.id.toString(16).padStart(16, "0"), "");
 }
 
-test("writes that are sent together get the responses that they get one by one, also from an older cluster", async () => {
+test("writes that are sent together get the responses that they get one by one, also from an older cluster (long)", async () => {
   await checkAsyncProperty(
     "zookeeper-pipeline",
     60,

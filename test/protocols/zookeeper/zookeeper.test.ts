@@ -129,7 +129,7 @@ test("a session continues even if there is no space for another key", async () =
   await again.create("/a");
 });
 
-test("a session and its watches that were idle for longer than any time limit continue after a restart", async () => {
+test("a session and its watches that were idle for longer than any time limit continue after a restart (long)", async () => {
   const first = await serveZooKeeper();
   const client = await new ZooKeeperClient(first.zooKeeperPort).start(sessionLimits.timeoutMsMax);
   for (const path of ["/a", "/a/1"]) await client.create(path);

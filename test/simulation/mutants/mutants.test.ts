@@ -22,7 +22,7 @@ test.each([
   "a vote is not written",
   "an append is acknowledged before it is durable",
   "a leader counts entries that it has not written",
-])("the mutant that %s is found", (name) => {
+])("the mutant that %s is found (long)", (name) => {
   const hunter = fileURLToPath(new URL("hunt.ts", import.meta.url));
   const { stdout, stderr } = spawnSync(process.execPath, [hunter, "1", "20", "5000"], {
     encoding: "utf8",
@@ -32,7 +32,7 @@ test.each([
 });
 
 test.each(mutants.filter(({ unitTest }) => unitTest !== undefined))(
-  "the mutant that $name is found by $unitTest.file",
+  "the mutant that $name is found by $unitTest.file (long)",
   (mutant) => {
     expect(unitTestFinds(mutant)).toBe(true);
   },

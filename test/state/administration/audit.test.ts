@@ -121,7 +121,7 @@ test("a token that writes ever new keys pushes out neither the entries of anothe
   expect([writes.length, writes[0]]).toEqual([auditEntries, "b key.write etcd:b/100"]);
 });
 
-test("when all tokens together have too many entries, those with the most lose their oldest", () => {
+test("when all tokens together have too many entries, those with the most lose their oldest (long)", () => {
   writeMany("quiet", 10);
   for (const by of ["a", "b", "c"]) {
     writeMany(by, administrationLimits.auditEntries);

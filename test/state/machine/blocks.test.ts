@@ -54,7 +54,7 @@ test("repeats leave no empty blocks of the trail behind", () => {
   expect(recordCount(harness, "trailblock")).toBe(2);
 });
 
-test("a member that restarts while the window moves through a block keeps the same events, and deletes the block", () => {
+test("a member that restarts while the window moves through a block keeps the same events, and deletes the block (long)", () => {
   const large = 1024 * 1024;
   const harness = expectSameWithRestarts(commandVersion, (one, restart) => {
     for (let i = 0; i < 40; i += 1) put(one, `small${i}`, 1_000);

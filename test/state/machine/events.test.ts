@@ -60,7 +60,7 @@ test("events are kept whatever their age, also those of an upgraded cluster", ()
   expect(revisions(upgraded, 0)).toEqual([1, 2, 3, 4, 5]);
 });
 
-test("events of instances with much text are fewer, so that they fit into memory", () => {
+test("events of instances with much text are fewer, so that they fit into memory (long)", () => {
   const harness = new Harness();
   const tags = (i: number): string[] =>
     Array.from({ length: textChars / tagChars }, (_, tag) => `${tag} ${i}`.padEnd(tagChars));
@@ -156,7 +156,7 @@ test.each([
   expect(member.registry.stateHash()).toBe(other.registry.stateHash());
 });
 
-test("only the newest 100,000 events are kept, and the same ones after a restart", () => {
+test("only the newest 100,000 events are kept, and the same ones after a restart (long)", () => {
   const harness = new Harness();
   const perEntry = 1_000;
   const flip = (i: number): ReturnType<typeof anEnvelope> =>

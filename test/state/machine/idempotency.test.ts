@@ -93,7 +93,7 @@ test("results that are too old are deleted from the records", () => {
   expect(harness.snapshot.has(`idempotency/${numberKey(1)}`)).toBe(false);
 });
 
-test("a result that replaces an older one counts once", () => {
+test("a result that replaces an older one counts once (long)", () => {
   const harness = new Harness();
   const { idempotencyKeys, operationsPerBatch, idempotencyMs } = registryLimits;
   const operations = Array.from({ length: operationsPerBatch }, () => renewOne("absent"));
@@ -111,7 +111,7 @@ test("a result that replaces an older one counts once", () => {
   );
 });
 
-test("kept results take a bounded number of bytes, also after a restart, and the oldest are dropped first", () => {
+test("kept results take a bounded number of bytes, also after a restart, and the oldest are dropped first (long)", () => {
   const harness = new Harness();
   const { idempotencyBytes, metadataValueChars } = registryLimits;
   const metadataPairs = 7;

@@ -87,7 +87,7 @@ test("a line is stored without its instance once the window has dropped its even
   expect(historyOf(harness, "web")).toEqual(lines);
 });
 
-test("the records take at most twice the usage, plus the window of events", () => {
+test("the records take at most twice the usage, plus the window of events (long)", () => {
   const harness = new Harness();
   const tags = Array.from({ length: 4 }, (_, i) => String(i).repeat(registryLimits.tagChars));
   for (let round = 0; round < 100; round += 1)
@@ -96,7 +96,7 @@ test("the records take at most twice the usage, plus the window of events", () =
   expect(storedBytes(harness)).toBeLessThan(2 * (instanceBytes + ofHistory) + eventLimits.bytes);
 });
 
-test("histories that an earlier release has left shrink step by step, without any client", () => {
+test("histories that an earlier release has left shrink step by step, without any client (long)", () => {
   const harness = new Harness(versionBefore("historyBudget"));
   for (let round = 0; round < 30; round += 1) deploy(harness, 100, round, { metadata });
   harness.registry.leapAhead();
@@ -116,7 +116,7 @@ test("histories that an earlier release has left shrink step by step, without an
   expect(storedBytes(harness)).toBeLessThan(historyBytes + 100 * 12_000);
 });
 
-test("members agree through the upgrade, wherever one of them has loaded its records", () => {
+test("members agree through the upgrade, wherever one of them has loaded its records (long)", () => {
   const [steady, restarted, seldom] = [new Harness(), new Harness(), new Harness()];
   const all = [steady, restarted, seldom];
   let largest = 0;

@@ -63,7 +63,7 @@ test("an override of a removed instance is dropped at its end, or after a day", 
   expect(old.ok(register("a")).instance.override).toBeNull();
 });
 
-test("a bounded number of overrides is kept for removed instances, and the oldest are dropped", () => {
+test("a bounded number of overrides is kept for removed instances, and the oldest are dropped (long)", () => {
   const harness = new Harness();
   // The oldest comes last in order of names, which is how records come back.
   const ids = ["z", ...Array.from({ length: registryLimits.overridesRetained }, (_, i) => `i${i}`)];
