@@ -41,7 +41,7 @@ const unitFiles = globSync("test/**/*.test.ts", { cwd: root }).filter(
  * changes or measures the whole process: timers and garbage of earlier files would disturb it.
  */
 const wholeProcess =
-  /useFakeTimers|spyOn\((?:performance|Date|process)\b|stubEnv|stubGlobal|vi\.mock|globalThis|process\.(?:on|once)\(|memoryUsage|[cC]puUsage|HeapStatistics|runtime\/(?:memory|event-loop)\.ts/;
+  /useFakeTimers|fake-clock\.ts|spyOn\((?:performance|Date|process)\b|stubEnv|stubGlobal|vi\.mock|globalThis|process\.(?:on|once)\(|memoryUsage|[cC]puUsage|HeapStatistics|runtime\/(?:memory|event-loop)\.ts/;
 const isolatedFiles = unitFiles.filter(
   (file) =>
     /^test\/(?:cli|guarantees)\//.test(file) || wholeProcess.test(readFileSync(join(root, file), "utf8")),

@@ -4,12 +4,15 @@ import { once } from "node:events";
 import { createServer, request, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { expect, onTestFinished, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { Callers } from "../../src/agent/forward/callers.ts";
 import { Failover } from "../../src/agent/forward/failover.ts";
 import { HttpFront } from "../../src/agent/forward/http.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../support/fake-clock.ts";
+
+beforeEach(stopClock);
+afterEach(restoreClock);
 
 async function scriptedMember(name: string) {
   const server = createServer((incoming, response) => {
@@ -46,12 +49,10 @@ async function start() {
   });
   const ask = async (method: string, path: string, headers = {}, body = ""): Promise<string> => {
     const sent = request({ host: "127.0.0.1", port, method, path, headers }).end(body);
-    const [response] = (await once(sent, "response")) as [IncomingMessage];
+    const [response] = (await advanceDuring(once(sent, "response"))) as [IncomingMessage];
     return `${response.statusCode} ${await text(response)}`;
   };
-  await waitFor(async () => (await ask("GET", "/v1/kv/a")) === "200 first", {
-    what: "the first member is used",
-  });
+  await expect.poll(() => ask("GET", "/v1/kv/a")).toBe("200 first");
   first.requests.length = second.requests.length = 0;
   return { first, second, callers, port, ask };
 }
@@ -62,7 +63,11 @@ const losses: readonly [string, (member: Scripted) => unknown][] = [
   ["freezes", (member) => (member.isFrozen = true)],
   ["loses the leader", (member) => (member.hasLeader = false)],
 ];
-const asked = (member: Scripted) => waitFor(() => member.requests[0], { what: "the member has the request" });
+
+async function asked({ requests }: Scripted): Promise<IncomingMessage> {
+  await advanceUntil(() => requests.length > 0);
+  return requests[0]!;
+}
 
 test.each(losses)("a read goes to another member when its own %s", async (_, lose) => {
   const { first, ask } = await start();
@@ -72,7 +77,6 @@ test.each(losses)("a read goes to another member when its own %s", async (_, los
 
 test.each(losses)(
   "a blocking query waits for the rest of its time elsewhere when its member %s",
-  { timeout: 20_000 },
   async (_, lose) => {
     const { first, second, ask } = await start();
     first.respond = () => {};

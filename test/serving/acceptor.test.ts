@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { encode } from "dns-packet";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { options } from "../../src/base/config/options.ts";
 import { tlsModeOf } from "../../src/base/config/tls-modes.ts";
 import { JuteWriter } from "../../src/base/lib/jute.ts";
@@ -16,6 +16,9 @@ import { replaceRecord } from "../../src/protocols/common/records.ts";
 import { serve, type ServeOptions } from "../protocols/native/harness.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
+import { restoreClock, stopClock } from "../support/fake-clock.ts";
+
+afterEach(restoreClock);
 
 const listen = { host: "127.0.0.1", port: 0 };
 const proxy = "127.0.0.1/32";
@@ -224,7 +227,8 @@ test("a connection that stops before its protocol begins is closed", async () =>
   );
 });
 
-test("a refused client that never closes its side is disconnected", { timeout: 60_000 }, async () => {
+test("a refused client that never closes its side is disconnected", async () => {
+  stopClock();
   const { port, get } = await serve();
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
   onTestFinished(() => void socket.destroy());
@@ -234,7 +238,8 @@ test("a refused client that never closes its side is disconnected", { timeout: 6
     /^rollcall_\w*connections(?:{.*})? (\d+)$/m.exec((await get("/metrics")).text)?.[1];
   // The request for the metrics is one of them.
   expect(await open()).toBe("2");
-  await expect.poll(open, { timeout: 30_000, interval: 250 }).toBe("1");
+  vi.advanceTimersByTime(5_000);
+  await expect.poll(open).toBe("1");
 });
 
 test("a stop does not wait for connections that have sent no request", async () => {

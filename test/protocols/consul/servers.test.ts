@@ -1,15 +1,19 @@
 /** The members' health in Consul's blocking queries. `test/guarantees/` has it for plain reads. */
 
-import { expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { onThreeMachines } from "../../support/member-health.ts";
 import { serveConsul } from "./serve-consul.ts";
+import { advanceDuring, restoreClock, stopClock } from "../../support/fake-clock.ts";
+
+beforeEach(stopClock);
+afterEach(restoreClock);
 
 async function serveCluster() {
   const served = await serveConsul();
   const dead = new Set<string>();
   onThreeMachines(served.member, dead);
   const read = async (path: string) => {
-    const { json, index } = await served.ask("GET", path);
+    const { json, index } = await advanceDuring(served.ask("GET", path));
     return { json, index: Number(index) };
   };
   return { ...served, dead, read };

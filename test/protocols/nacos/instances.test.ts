@@ -1,15 +1,17 @@
 /** Who owns an instance of Nacos, what an update does to it, and that it is read back as it was registered. */
 
 import fc from "fast-check";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { aWorld } from "../../guarantees/world.ts";
 import { until } from "../native/harness.ts";
 import type { LocalMember } from "../../support/local-member.ts";
 import { NacosClient, type Fields } from "../../support/nacos-client.ts";
 import { checkAsyncProperty } from "../../support/property.ts";
 import { serveHttp } from "./serve-nacos.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
 
-afterEach(() => void vi.restoreAllMocks());
+beforeEach(stopClock);
+afterEach(restoreClock);
 
 const one = "serviceName=web&ip=10.0.0.1&port=1";
 const key = { namespace: "default", service: "web", id: "10.0.0.1:1" };
@@ -185,14 +187,14 @@ test("an update lays values over a connection's registration, and keeps its owne
   await ask("PUT", `ns/instance?${one}&weight=5`);
   expect((await detail()).metadata).toEqual({ lane: "green", version: "3" });
   client.kill();
-  await until(() => member.registry.instanceCount === 0);
+  await advanceUntil(() => member.registry.instanceCount === 0);
 });
 
 test("a disabled instance stays disabled if it returns within a minute", async () => {
   const { ask, connect, detail, listed, member } = await serveWeb();
   const restart = async (client: NacosClient, afterMs: number): Promise<NacosClient> => {
     client.kill();
-    await until(() => member.registry.instanceCount === 0);
+    await advanceUntil(() => member.registry.instanceCount === 0);
     member.advance(afterMs);
     const next = connect();
     await provide(next);
@@ -296,10 +298,10 @@ test.each([
     const workers = [connect(), connect(), connect()];
     for (const worker of workers) await provide(worker);
     const { revision } = member.registry;
-    for (const i of order.slice(0, -1)) await provide(workers[i]!, {}, "deregisterInstance");
+    for (const i of order.slice(0, -1)) await advanceDuring(provide(workers[i]!, {}, "deregisterInstance"));
     expect(member.registry.eventsSince(revision)?.filter(({ type }) => type === "delete")).toEqual([]);
     workers[order.at(-1)!]!.kill();
-    await until(() => member.registry.instanceCount === 0);
+    await advanceUntil(() => member.registry.instanceCount === 0);
   },
 );
 

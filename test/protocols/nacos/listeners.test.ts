@@ -1,17 +1,21 @@
 /** Listeners of configurations: which are served, how they are reminded, and who has which version. */
 
-import { expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { ListenerList } from "../../../src/api/configurations.ts";
 import { configurationEndpoints } from "../../../src/protocols/nacos/endpoints.ts";
 import { md5Of } from "../../../src/protocols/nacos/stored-configuration.ts";
 import { unknownStaleMs } from "../../../src/serving/member.ts";
 import { admin, aToken } from "../../guarantees/world.ts";
 import { serveHttp } from "./serve-nacos.ts";
+import { advanceDuring, restoreClock, stopClock } from "../../support/fake-clock.ts";
+
+beforeEach(stopClock);
+afterEach(restoreClock);
 
 const tokens = [admin, aToken("shop", { write: ["configurations:shop"] })];
 const java = { clientVersion: "Nacos-Java-Client:v3.2.1", labels: { AppName: "cart" } };
 const python = { clientVersion: "Nacos-Python-Client:v3.2.0" };
-const patiently = { timeout: 10_000 };
+const firstReminderMs = 1_000;
 
 /** The content that a client has, by data id. */
 type Contents = Record<string, string>;
@@ -55,7 +59,7 @@ test.each(["pay", ""])("the refused listener %j does not stop the others of its 
   const has = { [refused]: "old", shop: "one" };
   expect((await client.listen(has))[1]).toMatchObject({ success: true, changedConfigs: [] });
   const polled = poll(has, 30_000);
-  await expect.poll(backs, patiently).toEqual([0, 0]);
+  await expect.poll(backs).toEqual([0, 0]);
   for (const dataId of ["pay", "shop"]) await publish(dataId, "two");
   expect(await client.heard()).toMatchObject(["ConfigChangeNotifyRequest", { dataId: "shop" }]);
   expect((await polled).text).toBe("shop%02G%01");
@@ -79,6 +83,7 @@ test("a client that only acknowledges a push is still behind, and gets another p
   await publish("shop", "two");
   const [, { requestId }] = await client.heard();
   client.say("ConfigChangeNotifyResponse", { requestId, resultCode: 200 });
+  vi.advanceTimersByTime(firstReminderMs);
   expect(await client.heard()).toMatchObject(["ConfigChangeNotifyRequest", { dataId: "shop" }]);
   expect(await backs()).toEqual([1]);
   await client.listen({ shop: "two" });
@@ -93,6 +98,7 @@ test("Java's client is not reminded while it may still be reading", async () => 
   const [, { requestId }] = await client.heard();
   client.say("ConfigChangeNotifyResponse", { requestId, resultCode: 200 });
   await reminded.heard();
+  vi.advanceTimersByTime(firstReminderMs);
   await reminded.heard();
   await publish("pay", "two");
   expect((await client.heard())[1].dataId).toBe("pay");
@@ -125,14 +131,13 @@ test("a starting member accepts a listener at once, and tells it of a change lat
   const client = connect();
   expect((await client.listen({ shop: "old" }))[1].changedConfigs).toEqual([]);
   member.starting = false;
+  vi.advanceTimersByTime(firstReminderMs);
   expect((await client.heard())[0]).toBe("ConfigChangeNotifyRequest");
   expect((await client.listen({ shop: "old" }))[1].changedConfigs).toMatchObject([{ dataId: "shop" }]);
 });
 
 test("a member that has just restarted delays the connections of Python's client, and no others", async () => {
   const { connect, member } = await serveListeners();
-  const random = vi.spyOn(Math, "random").mockReturnValue(0.5);
-  onTestFinished(() => random.mockRestore());
   member.starting = true;
   const client = connect();
   const order: string[] = [];
@@ -140,7 +145,9 @@ test("a member that has just restarted delays the connections of Python's client
     await Object.assign(client, { userAgent }).ask("ServerCheckRequest");
     order.push(userAgent);
   };
-  await Promise.all(["grpc-python-asyncio/1.66.1", "grpc-go/1.56.3"].map(check));
+  const delayed = check("grpc-python-asyncio/1.66.1");
+  await check("grpc-go/1.56.3");
+  await advanceDuring(delayed);
   expect(order).toEqual(["grpc-go/1.56.3", "grpc-python-asyncio/1.66.1"]);
 });
 
@@ -156,14 +163,14 @@ test("each connection is listed with its version, until it stops listening or en
   expect(await list()).toMatchObject({ total: 3, current: 1, allCurrent: false, listeners });
   behind.kill();
   await strange.listen({ shop: "other" }, false);
-  await expect.poll(backs, patiently).toEqual([0]);
+  await expect.poll(backs).toEqual([0]);
   expect((await list()).allCurrent).toBe(true);
 });
 
 test("HTTP clients at one address stay listed between their polls, once each", async () => {
   const { poll, publish, backs } = await serveListeners();
   const both = [poll({ shop: "one" }, 30_000), poll({ shop: "one" }, 30_000)];
-  await expect.poll(backs, patiently).toEqual([0, 0]);
+  await expect.poll(backs).toEqual([0, 0]);
   await publish("shop", "two");
   await Promise.all(both);
   expect(await backs()).toEqual([1, 1]);

@@ -23,6 +23,9 @@ import { serve, until } from "../native/harness.ts";
 import { aRequest, localCore } from "../../support/local-core.ts";
 import type { Fields, NacosClient } from "../../support/nacos-client.ts";
 import { listen, serveHttp, serveNacos, token } from "./serve-nacos.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
+
+afterEach(restoreClock);
 
 const web = {
   requestId: "",
@@ -66,7 +69,7 @@ const portsOf = ({ serviceInfo }: Fields): readonly number[] =>
 /** Acknowledges lists until one has these ports. */
 async function hears(client: NacosClient, ports: readonly number[]): Promise<Fields> {
   for (;;) {
-    const [type, fields] = await client.heard();
+    const [type, fields] = await advanceDuring(client.heard());
     expect(type).toBe("NotifySubscriberRequest");
     // As Go's client does.
     const answer = { resultCode: 200, errorCode: 0, success: false, requestId: fields.requestId as string };
@@ -76,6 +79,7 @@ async function hears(client: NacosClient, ports: readonly number[]): Promise<Fie
 }
 
 test("providers come, change and go, and a subscriber gets each list", async () => {
+  stopClock();
   const { connect, get } = await serveNacos();
   const [one, two, caller] = [connect(), connect(), connect()];
   expect(await one.ask("ServerCheckRequest")).toMatchObject([
@@ -144,12 +148,13 @@ test("a connection that repeats its registration causes no write, unless somethi
 });
 
 test("the instances of one service leave when their clients die, however many", async () => {
+  stopClock();
   const { connect, member } = await serveNacos();
   const clients = Array.from({ length: 10 }, connect);
   await Promise.all(clients.map((client, i) => register(client, instance(8000 + i))));
   expect(member.registry.instanceCount).toBe(10);
   for (const client of clients) client.kill();
-  await until(() => member.registry.instanceCount === 0);
+  await advanceUntil(() => member.registry.instanceCount === 0);
 });
 
 test("instances stay while their clients go from a member that stops to another one", async () => {
@@ -235,10 +240,11 @@ test.each(experiences)(
 );
 
 test("a member that refuses queries under overload still takes the subscription of a client that reconnects", async () => {
+  stopClock();
   const admissionLimits = { ...defaultAdmissionLimits, servedAnyway: 0 };
   const { connect, member, core } = await serveNacos({ admissionLimits });
   member.writeWait = Number.POSITIVE_INFINITY;
-  await until(() => core.overload.pressure.level === pressureMax);
+  await advanceUntil(() => core.overload.pressure.level === pressureMax);
   const client = connect();
   await register(client, instance(8081));
   expect(await client.ask("ServiceQueryRequest", web)).toMatchObject(["ErrorResponse", { errorCode: 503 }]);
@@ -247,6 +253,7 @@ test("a member that refuses queries under overload still takes the subscription 
 });
 
 test("subscriptions count against the rate limit for reads", async () => {
+  stopClock();
   const { connect } = await serveNacos({ rates: { reads: 0.2, writes: 0 } });
   const client = connect();
   await register(client, instance(8081));
@@ -423,6 +430,7 @@ test("clients of Nacos 1 that name a UDP port hear of changes there", async () =
 });
 
 test("under overload, lists are refused before what keeps instances", async () => {
+  stopClock();
   // No place for anything but requests of high priority.
   const { connect } = await serveNacos({
     admissionLimits: { requestsMax: 10, reserved: 10, servedAnyway: 0 },
@@ -716,6 +724,7 @@ test("a connection renews its address after an update, and after another connect
 });
 
 test("a client whose list cannot be built is disconnected, and gets the list when it comes back", async () => {
+  stopClock();
   const { connect, member, register: provide } = await serveNacos();
   const client = connect();
   await subscribe(client);
@@ -724,11 +733,12 @@ test("a client whose list cannot be built is disconnected, and gets the list whe
     throw new Error("planted");
   });
   await provide("a1", { port: 1 });
-  await expect(client.heard()).rejects.toThrow("the stream has ended");
+  await expect(advanceDuring(client.heard())).rejects.toThrow("the stream has ended");
   expect(portsOf((await subscribe(connect()))[1])).toEqual([1]);
 });
 
 test("subscribers get a new list when the protection threshold changes", async () => {
+  stopClock();
   const { ask, connect, register: provide } = await serveHttp();
   await provide("a1", { port: 1, status: "down" });
   const client = connect();

@@ -1,7 +1,7 @@
 /** Which requests are refused under overload, and what happens to their connections. */
 
 import type { IncomingMessage } from "node:http";
-import { expect, onTestFinished, test } from "vitest";
+import { afterEach, expect, onTestFinished, test } from "vitest";
 import { policyOf } from "../../../src/serving/listeners/http/app.ts";
 import { Admission, defaultAdmissionLimits } from "../../../src/serving/overload/admission.ts";
 import { endpoints, nativeRoutes, pathsOf } from "../../../src/protocols/native/endpoints.ts";
@@ -13,6 +13,9 @@ import { renewAfterMs } from "../../../src/protocols/native/schema/render.ts";
 import { seededRandom } from "../../support/random.ts";
 import { dial, statusesIn } from "./dial.ts";
 import { open, serve, until, type Served, type ServeOptions } from "./harness.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
+
+afterEach(restoreClock);
 
 const find = routing(nativeRoutes);
 const priorityAt = (method: string, url: string): Priority =>
@@ -128,18 +131,18 @@ test("pressure also rises while requests arrive so fast that no timer runs", () 
 });
 
 /** Raises the pressure to its maximum. */
-async function raisePressure({ member, get }: Served): Promise<void> {
-  member.writeWait = Number.POSITIVE_INFINITY;
-  await untilPressureIs(pressureMax, get);
+async function raisePressure(served: Served): Promise<void> {
+  served.member.writeWait = Number.POSITIVE_INFINITY;
+  await untilPressureIs(pressureMax, served);
 }
 
-async function untilPressureIs(level: number, get: Served["get"]): Promise<void> {
-  await until(async () =>
-    (await get("/metrics")).text.includes(`rollcall_http_pressure{member="n1"} ${level}\n`),
-  );
+async function untilPressureIs(level: number, { core, get }: Served): Promise<void> {
+  await advanceUntil(() => core.overload.pressure.level === level);
+  expect((await get("/metrics")).text).toContain(`rollcall_http_pressure{member="n1"} ${level}\n`);
 }
 
 test("requests are refused while registrations wait for too long, and served again soon after", async () => {
+  stopClock();
   const served = await serve({ admissionLimits: { ...defaultAdmissionLimits, servedAnyway: 0 } });
   const statusOfRead = async (): Promise<number> => (await served.get("/v1/services/web/instances")).status;
   served.member.writeWait = 900;
@@ -147,7 +150,7 @@ test("requests are refused while registrations wait for too long, and served aga
   await raisePressure(served);
   expect(await statusOfRead()).toBe(503);
   served.member.writeWait = 0;
-  await untilPressureIs(0, served.get);
+  await untilPressureIs(0, served);
   expect(await statusOfRead()).toBe(200);
 });
 
@@ -194,6 +197,7 @@ const refusing: ServeOptions = {
 };
 
 test("a refusal under overload comes at once, without waiting for the body, and looks like every other error", async () => {
+  stopClock();
   const served = await serve(refusing);
   const { get, port, ask, register } = served;
   const read = async (): ReturnType<typeof get> => get("/v1/services/web/instances");
@@ -251,6 +255,7 @@ test.each([
   ["registration", registration('{"host":"h","port":1}')],
   ["registration without the end of its body", registration("{", 1000)],
 ])("after a refusal the connection is not read until Retry-After has passed: %s", async (_, asked) => {
+  stopClock();
   const served = await serve({ ...refusing, backpressureLimits: longWait });
   await raisePressure(served);
   const { socket, text } = await dial(served.port);
@@ -265,6 +270,7 @@ test.each([
 });
 
 test("a refused connection that closes early is forgotten", async () => {
+  stopClock();
   const served = await serve({ ...refusing, backpressureLimits: longWait });
   await raisePressure(served);
   const { socket, text } = await dial(served.port);
@@ -276,20 +282,22 @@ test("a refused connection that closes early is forgotten", async () => {
 });
 
 test("after Retry-After the connection is read again, and what was sent meanwhile is answered", async () => {
+  stopClock();
   const served = await serve({ ...refusing, backpressureLimits: shortWait });
   await raisePressure(served);
   const { socket, text } = await dial(served.port);
   for (let sent = 1; sent <= 20; sent += 1) {
     socket.write(read);
-    await until(() => statusesIn(text()).length === sent);
+    await advanceUntil(() => statusesIn(text()).length === sent);
   }
   socket.write(probe);
-  await until(() => statusesIn(text()).length === 21);
+  await advanceUntil(() => statusesIn(text()).length === 21);
   expect(statusesIn(text()).at(-1)).toBe("200");
   socket.destroy();
 });
 
 test("a connection on which renewals come is always read", async () => {
+  stopClock();
   const renewal = `POST ${path}/renew HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n`;
   for (const [first, expected] of [
     [renewal, ["404", "503", "200"]],
@@ -312,6 +320,7 @@ test("a connection on which renewals come is always read", async () => {
 });
 
 test("after a refusal the client may finish its body, and is disconnected if it does not", async () => {
+  stopClock();
   const timeouts = { bodyMs: 1_000 };
   const served = await serve({ ...refusing, timeouts, backpressureLimits: shortWait });
   await raisePressure(served);
@@ -320,7 +329,7 @@ test("after a refusal the client may finish its body, and is disconnected if it 
   for (const { socket } of [unfinished, finished]) socket.write(registration("{", 2));
   await until(() => statusesIn(finished.text()).length === 1);
   finished.socket.write("}");
-  await closed;
+  await advanceDuring(closed);
   finished.socket.write(probe);
   await until(() => statusesIn(finished.text()).length === 2);
   expect(statusesIn(finished.text())).toEqual(["503", "200"]);

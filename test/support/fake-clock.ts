@@ -1,0 +1,38 @@
+/** A fake clock for tests with real sockets. Timers and `performance.now()` stand still, however slow the machine is. */
+
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { vi } from "vitest";
+
+/** Call it before the test starts a server. The file also needs `afterEach(restoreClock)`. */
+export function stopClock(): void {
+  vi.useFakeTimers({
+    toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "performance"],
+    // `node:timers/promises` too.
+    fakeNodeBuiltins: true,
+  });
+}
+
+/** `afterEach` runs before `onTestFinished`, so servers stop with real timers. */
+export function restoreClock(): void {
+  vi.useRealTimers();
+}
+
+/** Sockets get many turns of the event loop in each fake second. */
+const msPerTurn = 2;
+
+/** Moves the clock until the condition holds. */
+export async function advanceUntil(holds: () => boolean): Promise<void> {
+  while (!holds()) {
+    vi.advanceTimersByTime(msPerTurn);
+    await nextTurn();
+  }
+}
+
+/** Moves the clock until the work has ended. */
+export async function advanceDuring<Result>(work: Promise<Result>): Promise<Result> {
+  let hasEnded = false;
+  const end = (): boolean => (hasEnded = true);
+  work.then(end, end);
+  await advanceUntil(() => hasEnded);
+  return work;
+}
