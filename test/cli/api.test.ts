@@ -1,8 +1,31 @@
 // Members that hang, break, are cut off or refuse: what a command makes of them.
 
-import { expect, test } from "vitest";
-import { rollcall } from "./commands.ts";
+import { afterEach, expect, test, vi } from "vitest";
+import { rollcall, type Ended } from "./commands.ts";
 import { fakeApi, nobody, type FakeAnswer } from "./fake-api.ts";
+import { restoreClock, stopClock } from "../support/fake-clock.ts";
+
+afterEach(restoreClock);
+
+// The client library keeps Node's own timers, which a fake clock does not reach.
+vi.mock("../../src/client/timers.ts", async (original) => ({
+  ...(await original()),
+  setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),
+  clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
+  now: () => performance.now(),
+}));
+
+/** Runs a command on a fake clock, which stands still while the command loads code. */
+async function onFakeClock(...args: readonly string[]): Promise<Ended> {
+  stopClock();
+  let hasEnded = false;
+  const ended = rollcall(...args).finally(() => (hasEnded = true));
+  while (!hasEnded) {
+    await vi.dynamicImportSettled();
+    vi.advanceTimersByTime(10);
+  }
+  return ended;
+}
 
 const namespaces = (name: string): FakeAnswer => ({
   body: { namespaces: [{ name, services: 1, instances: 1 }] },
@@ -83,7 +106,7 @@ test("a write waits for an election", async () => {
 
 test("a write that nobody has confirmed in time may have taken effect", async () => {
   const { url } = await fakeApi(() => ({ instead: "break" }));
-  const { status, noted } = await rollcall(...clear, "-s", url, "--timeout", "300ms");
+  const { status, noted } = await onFakeClock(...clear, "-s", url, "--timeout", "300ms");
   expect(status).toBe(6);
   expect(noted).toContain("may have taken effect");
 });
@@ -91,7 +114,7 @@ test("a write that nobody has confirmed in time may have taken effect", async ()
 test("--timeout bounds a write as a whole: a member that is asked later has less time", async () => {
   const frozen = await fakeApi(() => ({ instead: "hang" }));
   const other = await fakeApi(() => ({ instead: "hang" }));
-  const { noted } = await rollcall(...clear, "-s", `${frozen.url},${other.url}`, "--timeout", "2s");
+  const { noted } = await onFakeClock(...clear, "-s", `${frozen.url},${other.url}`, "--timeout", "2s");
   const [, outcome = ""] = noted.split("may have taken effect");
   const silentFor = (url: string): number =>
     Number(new RegExp(`${url}: accepts connections, but has been silent for (\\S+) s`).exec(outcome)?.[1]);
@@ -133,14 +156,14 @@ test("members that are away or refuse are passed over; when all are away the com
 
 test("a command that gets no answer says what is wrong while it waits", async () => {
   const { url } = await fakeApi(() => ({ instead: "hang" }));
-  const { status, noted } = await rollcall("namespaces", "-s", url, "--timeout", "2s");
+  const { status, noted } = await onFakeClock("namespaces", "-s", url, "--timeout", "2s");
   expect(status).toBe(5);
   expect(noted).toMatch(/^No answer yet; waiting up to 2 s .*\nNo member answers .*accepts connections, but/);
 });
 
 test("a command that asks for several things says once why it waits", async () => {
   const { url } = await fakeApi(() => ({ instead: "hang" }));
-  const { noted } = await rollcall("explain", "web", "-s", url, "--timeout", "2s");
+  const { noted } = await onFakeClock("explain", "web", "-s", url, "--timeout", "2s");
   expect(noted.match(/No answer yet/g)).toHaveLength(1);
 });
 

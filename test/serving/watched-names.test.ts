@@ -1,6 +1,6 @@
 /** The clients of all protocols share one budget for the names that they watch, and give their part back. */
 
-import { expect, test } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { xdsServer } from "../../src/protocols/xds/server.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
@@ -9,6 +9,9 @@ import { listen, serveHttp } from "../protocols/nacos/serve-nacos.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { XdsClient } from "../support/xds-client.ts";
 import { ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../support/fake-clock.ts";
+
+afterEach(restoreClock);
 
 /** By default two short names fit. `isUnused`: whether exactly the whole budget is free. */
 async function serveSmall(namesBytesMax = 700) {
@@ -61,6 +64,7 @@ test("the names of an xDS request replace those of the one before, and too many 
 });
 
 test("Nacos' subscriptions, listeners and long polls count", async () => {
+  stopClock();
   const { connect, ask, isUnused } = await serveSmall(1_000);
   const client = connect();
   const subscribe = async (serviceName: string): Promise<string> =>
@@ -71,10 +75,11 @@ test("Nacos' subscriptions, listeners and long polls count", async () => {
   };
   const poll = async (): Promise<number> => {
     const listening = { "Listening-Configs": "d\u0002G\u0002\u0001" };
-    return (await ask("POST", "cs/configs/listener", listening, { "Long-Pulling-Timeout": "800" })).status;
+    const polled = ask("POST", "cs/configs/listener", listening, { "Long-Pulling-Timeout": "800" });
+    return (await advanceDuring(polled)).status;
   };
   expect([await poll(), await poll()]).toEqual([200, 200]);
-  await expect.poll(isUnused, { timeout: 10_000 }).toBe(true);
+  await advanceUntil(isUnused);
   expect([await subscribe("a"), await listenTo("a"), await subscribe("a")]).not.toContain("ErrorResponse");
   expect([await subscribe("b"), await listenTo("b")]).toEqual(["ErrorResponse", "ErrorResponse"]);
   expect(await poll()).toBe(503);

@@ -1,10 +1,13 @@
 import { request, type ClientRequest, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { silentLogger, type Logger } from "../../../src/base/observability/logger.ts";
 import { presenceLine } from "../../../src/api/schemas.ts";
-import { pauseProcess } from "./dial.ts";
 import { serve, until, type Served } from "./harness.ts";
+import { advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
+
+afterEach(restoreClock);
 
 interface Present {
   readonly outgoing: ClientRequest;
@@ -165,25 +168,30 @@ test("a connection that breaks while its attachment is committed is noticed", as
 });
 
 test("silence counts as a break, and every line is answered", async () => {
+  stopClock();
   const served = await serve({ presenceLimits: { silenceMsMax: 120, checkEveryMs: 10 } });
   await served.register("a");
   await served.register("b");
   const talking = await attach(served, [{ id: "a", incarnation: 1 }]);
   await attach(served, [{ id: "b", incarnation: 2 }]);
   const timer = setInterval(() => talking.outgoing.write("\n"), 20);
-  onTestFinished(() => clearInterval(timer));
-  expect(await until(() => suspects(served))).toBe("b");
+  await advanceUntil(() => suspects(served) !== "");
+  clearInterval(timer);
+  expect(suspects(served)).toBe("b");
   expect(talking.lines.at(-1)).toEqual({ type: "alive" });
 });
 
 test("after a pause a member reads what has arrived before it decides that a client is silent", async () => {
+  stopClock();
   const served = await serve({ presenceLimits: { silenceMsMax: 300, checkEveryMs: 10 } });
   await served.register("a");
   await served.register("b");
   const talking = await attach(served, [{ id: "a", incarnation: 1 }]);
   await attach(served, [{ id: "b", incarnation: 2 }]);
+  // As after a real pause, the timers run before the sockets are read.
+  await nextTurn();
   talking.outgoing.write("\n");
-  pauseProcess(500);
+  vi.advanceTimersByTime(500);
   expect(await until(() => suspects(served))).toBe("b");
 });
 
@@ -251,21 +259,17 @@ test("the member renews the instances every third of their TTL", async () => {
 });
 
 test("the shortest lease decides how often the member renews", async () => {
+  stopClock();
   const served = await serve();
   const { member } = served;
   await served.register("a", { ttlMs: 1_000 });
   await attach(served, [{ id: "a", incarnation: 1 }]);
   const key = { namespace: "default", service: "web", id: "a" };
   let leftMs = Number.POSITIVE_INFINITY;
-  let beforeMs = performance.now();
-  for (let passedMs = 0; passedMs < 1_500;) {
-    await new Promise((resolve) => setTimeout(resolve, 20));
-    const nowMs = performance.now();
-    // A pause of this process delays the renewals too, so it does not count as time of the lease.
-    const stepMs = Math.min(Math.floor(nowMs - beforeMs), 40);
-    beforeMs = nowMs;
-    passedMs += stepMs;
-    member.advance(stepMs);
+  for (let passedMs = 0; passedMs < 1_500; passedMs += 20) {
+    vi.advanceTimersByTime(20);
+    await nextTurn();
+    member.advance(20);
     leftMs = Math.min(leftMs, (member.registry.deadline(key) ?? 0) - member.clusterNow());
   }
   expect(leftMs).toBeGreaterThan(300);
