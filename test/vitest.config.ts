@@ -46,6 +46,8 @@ const isolatedFiles = unitFiles.filter(
   (file) =>
     /^test\/(?:cli|guarantees)\//.test(file) || wholeProcess.test(readFileSync(join(root, file), "utf8")),
 );
+/** A project with an `exclude` of its own would ignore the `--exclude` of the quick tests. */
+const sharedFiles = unitFiles.filter((file) => !isolatedFiles.includes(file));
 
 const globalSetup = "test/support/before-clusters.ts";
 
@@ -77,7 +79,7 @@ export default defineConfig({
     hookTimeout: 60_000,
     expect: { poll: { timeout: planted === undefined ? 60_000 : 10_000, interval: 20 } },
     projects: [
-      { extends: true, test: { name: "unit", include: unitFiles, exclude: isolatedFiles, isolate: false } },
+      { extends: true, test: { name: "unit", include: sharedFiles, isolate: false } },
       { extends: true, test: { name: "unit-isolated", include: isolatedFiles } },
       { extends: true, test: { name: "planted", include: [plantedBugs], testTimeout: 300_000 } },
       {

@@ -26,7 +26,7 @@ type Step = {
   readonly tiers?: { readonly [Name in Tier]?: { readonly args?: readonly string[]; readonly env?: object } };
 };
 
-const quickClusters = ["leases", "readme", "restart"].map((name) => `real-clusters/${name}.test.ts`);
+const quickClusters = ["leases", "readme"].map((name) => `real-clusters/${name}.test.ts`);
 
 /** The quick tests leave out these unit test files. */
 const longFiles = [
@@ -34,11 +34,16 @@ const longFiles = [
   "guarantees/matrix",
   "guarantees/odd-input",
   "guarantees/quotas",
+  "guarantees/reads",
+  "links/key-copies",
+  "links/nacos-versions",
   // Minutes of simulated time, or many random logs.
   "cluster/replica/bad-days",
+  "links/simulation",
   "member/probes/holds",
   "member/probes/simulation",
   "serving/spreading",
+  "state/machine/lease-model",
   "state/machine/replay",
   "state/machine/twin",
   // Real processes.

@@ -110,7 +110,7 @@ test("a token for the other registry is read anew, and a refusal is reported wit
   await expect.poll(() => listed(context, "web")).toHaveLength(1);
 });
 
-test("a link cannot be started under the name of another one, and a dry run says which side fails", async () => {
+test("a link cannot be started under the name of another one, and a dry run says which side fails (long)", async () => {
   const { url, context } = await linkToConsul();
   const first = startLink(context, { url });
   await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
@@ -124,7 +124,7 @@ test("a link cannot be started under the name of another one, and a dry run says
   );
 });
 
-test("regions see each other, pass nothing on, and fail over while too few local instances are up", async () => {
+test("regions see each other, pass nothing on, and fail over while too few local instances are up (long)", async () => {
   const [east, west, north] = await Promise.all([serve(), serve(), serve()]);
   const follow = (home: typeof east, name: string, other: typeof east, more: Partial<LinkSettings> = {}) => {
     const context = linkContext(home.url, name);

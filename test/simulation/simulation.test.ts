@@ -33,7 +33,7 @@ test(`the fixed seeds hold${isShort ? "" : ", and runs reach every rare situatio
   expect(missing()).toEqual([]);
 });
 
-test("the same seed does the same, twice in a process and in another process", () => {
+test("the same seed does the same, twice in a process and in another process (long)", () => {
   const script = fileURLToPath(new URL("trace-hashes.ts", import.meta.url));
   const elsewhere = spawnSync(process.execPath, [script, "7", "3", "3000"], { encoding: "utf8" });
   const hashes = [7, 8, 9].map((seed) => runSeed(seed, { eventsMax: 3000 }).traceHash);

@@ -187,7 +187,7 @@ test("after a restore clients read everything, but not for longer than three min
   expect([0, 179_000, 180_000].map(isMissingAfter)).toEqual([true, true, false]);
 });
 
-test("every field that a client registers is read back unchanged, and an unset one has Eureka's default", async () => {
+test("every field that a client registers is read back unchanged, and an unset one has Eureka's default (long)", async () => {
   const { send, read, readXml, get } = await serveEureka();
   const portOf = (port: PostedInstance["port"], number: number, isEnabled: boolean) => ({
     $: Number(port?.$ ?? number),

@@ -99,7 +99,7 @@ test("deleting a beta or a tag leaves the configuration", async () => {
   expect((await ask("GET", `cs/configs?${app}&beta=true`)).json.data).toBeNull();
 });
 
-test("what a client publishes, it reads back unchanged", async () => {
+test("what a client publishes, it reads back unchanged (long)", async () => {
   const { ask, connect } = await serveConfigurations();
   const client = connect();
   const name = fc.stringMatching(/^[\w.:%/?&=+ 订-]{1,20}$/).filter((text) => !/^\.{1,2}$/.test(text));

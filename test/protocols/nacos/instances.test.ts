@@ -61,7 +61,7 @@ const registered = fc.record({
   }),
 });
 
-test("what a client registers, it reads back unchanged, over gRPC and over HTTP", async () => {
+test("what a client registers, it reads back unchanged, over gRPC and over HTTP (long)", async () => {
   const { ask, connect } = await serveHttp();
   const client = connect();
   const place = fc.record({ serviceName: name, groupName: fc.oneof(fc.constant("DEFAULT_GROUP"), name) });
