@@ -1,4 +1,4 @@
-// Builds src/console/ and src/manual/ into dist/console/, from where members serve it (src/protocols/native/routes/console.ts).
+// Builds src/console/ and src/manual/ into dist/console/, from where members serve it (src/protocols/native/web/console.ts).
 
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";

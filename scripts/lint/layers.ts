@@ -43,6 +43,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
 
   "serving/listeners": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
+  "serving/logins": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
   "serving/prober": {
     imports: ["serving/listeners/grpc", "cluster/runtime", "state", "base/net", "base/lib"],
     outside: anything,
@@ -208,7 +209,9 @@ export const packageOwners: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf": ["serving/listeners", "protocols"],
   "@rgrove/parse-xml": ["protocols"],
   "ipaddr.js": ["base/net"],
-  express: ["serving/listeners"],
+  express: ["serving/listeners", "protocols/native"],
+  jose: ["serving/logins"],
+  "openid-client": ["serving/logins"],
   pino: ["base/observability"],
   "@prometheus-io/client": ["base/observability"],
   commander: ["cli", "base/config"],

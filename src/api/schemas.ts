@@ -309,7 +309,7 @@ const historyEvent = z.strictObject({
   id: z.string().optional(),
   incarnation: z.int().optional(),
   reason: z.string().optional(),
-  by: z.string().optional(),
+  by: z.string().optional().describe("The name of the token. For a login: `PERSON as TOKEN`."),
   member: memberId.optional(),
   lastRenewal: time.optional().describe("For an expiry: when the lease was last renewed."),
 });
@@ -322,6 +322,13 @@ export const recentEvents = z
 export const leases = z
   .strictObject({ leases: z.record(z.string(), ms).describe("The time left, by id.") })
   .meta({ id: "Leases" });
+
+const person = z
+  .strictObject({
+    id: z.string().describe("`ISSUER:SUBJECT`. Only this identifies the person."),
+    name: z.string().describe("For display, such as an email address. Without one it is the id."),
+  })
+  .meta({ id: "Person" });
 
 export const caller = z
   .strictObject({
@@ -338,6 +345,7 @@ export const caller = z
     grants: z
       .partialRecord(z.enum(accessRights), z.array(z.string()))
       .describe("For each right, the resources that it covers: `[NAMESPACE/]KIND[:PREFIX]`."),
+    login: z.strictObject({ person, expiresAt: time }).optional().describe("Set if the secret is a login."),
   })
   .meta({ id: "Caller" });
 
@@ -658,6 +666,7 @@ export const auditEntry = z
     subject: z.string().describe("What was changed. For many keys at once: how their names begin, and `*`."),
     detail: z.string(),
     by: z.string().nullable().describe("The name of the token; null without one."),
+    person: person.optional().describe("Set if a login did it."),
     protocol: z
       .string()
       .describe("`native`, the name of a gateway, or `member` for what a member did by itself."),
@@ -741,6 +750,39 @@ export const tokenWithSecret = z
 export const tokens = z
   .strictObject({ tokens: z.array(token), next: z.string().optional() })
   .meta({ id: "Tokens" });
+
+export const signInIssuers = z.strictObject({ issuers: z.array(z.string()) });
+export const signIn = z
+  .strictObject({
+    url: z.string().describe("The issuer's page, for the browser."),
+    pending: z.strictObject({
+      issuer: z.string(),
+      redirectUrl: z.string(),
+      state: z.string(),
+      nonce: z.string(),
+      verifier: z.string(),
+    }),
+  })
+  .meta({ id: "SignIn" });
+const loginFields = {
+  person,
+  token: z.string().describe("The stored token whose grants it has."),
+  expiresAt: time,
+};
+export const newLogin = z
+  .strictObject({
+    secret: z.string().describe("Works wherever a token does. It is shown only now."),
+    ...loginFields,
+    tokens: z.array(z.string()).describe("All tokens that this person may log in as."),
+  })
+  .meta({ id: "NewLogin" });
+export const logins = z
+  .strictObject({
+    logins: z.array(z.strictObject({ ...loginFields, createdAt: time })),
+    next: z.string().optional(),
+  })
+  .meta({ id: "Logins" });
+export const endedLogins = z.strictObject({ person: z.string().describe("The id of the person.") });
 
 const listedKey = z.strictObject({
   key: z.string(),

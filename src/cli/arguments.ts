@@ -1,6 +1,7 @@
 /** Values that options take. What is wrong ends as wrong usage, before a member is asked. */
 
 import { InvalidArgumentError } from "commander";
+import { parseTime } from "../base/lib/in-words.ts";
 
 export function wholeNumber(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
@@ -15,12 +16,10 @@ export function numberBetween(min: number, max: number): (text: string) => numbe
   };
 }
 
-const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
 /** Milliseconds. */
 export function duration(text: string): number {
-  const [, number = "", unit = "ms"] = /^(\d{1,12})(ms|s|m|h|d)?$/.exec(text) ?? [];
-  if (number !== "") return Number(number) * (unitsMs[unit] ?? 1);
+  const ms = parseTime(text);
+  if (ms !== null) return ms;
   throw new InvalidArgumentError("It must be a time such as 500ms, 30s, 5m or 24h.");
 }
 

@@ -18,7 +18,7 @@ export function newToken(): { readonly token: string; readonly sha256: Uint8Arra
 /** Null if there is no such file. Throws a ConfigError if it cannot be used. */
 export function tokensIn(path: string, doubt: Doubt = (one) => note(one)): readonly AccessToken[] | null {
   try {
-    return readTokensFile(path, doubt);
+    return readTokensFile(path, doubt).tokens;
   } catch (error) {
     if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === "ENOENT") return null;
     throw error;
@@ -41,13 +41,13 @@ export function changeTokens(
   const before = tokensIn(path, refuse);
   // Behind a link is the file that members read.
   const file = before === null ? path : realpathSync(path);
-  if (before !== null) mustBePlain(file);
+  const { issuers } = before === null ? {} : plainJsonIn(file);
   const unfinished = `${file}.new`;
   try {
     // Fails while another command has it. Otherwise one of two simultaneous changes would be lost.
     writeFileSync(unfinished, "", { flag: "wx", mode: 0o600 });
     try {
-      const text = asText(change(tokensIn(path, refuse) ?? []));
+      const text = asText(change(tokensIn(path, refuse) ?? []), issuers);
       readTokens({ path, text });
       writeFileSync(unfinished, text, { flush: true });
       if (before !== null) keepOwnerAndMode(file, unfinished);
@@ -76,9 +76,9 @@ function keepOwnerAndMode(from: string, to: string): void {
 }
 
 /** Comments would be lost. */
-function mustBePlain(file: string): void {
+function plainJsonIn(file: string): { readonly issuers?: unknown } {
   try {
-    JSON.parse(readFileText(file, file));
+    return JSON.parse(readFileText(file, file)) as object;
   } catch {
     throw new CommandFailure(
       exitCodes.failed,
@@ -91,7 +91,7 @@ function mustBePlain(file: string): void {
  * Members of an earlier release refuse unknown fields in a token, and ignore them beside the list. So a token that is of
  * use to them, because it has `rights`, has its grants there.
  */
-function asText(tokens: readonly AccessToken[]): string {
+function asText(tokens: readonly AccessToken[], issuers: unknown): string {
   const list = tokens.map(({ name, sha256, rights, namespace, servicePrefix, grants }) => ({
     name,
     sha256: Buffer.from(sha256).toString("hex"),
@@ -103,6 +103,6 @@ function asText(tokens: readonly AccessToken[]): string {
   const beside = tokens.flatMap(({ name, rights, grants }) =>
     grants === undefined || rights.length === 0 ? [] : [[name, grantsJson(grants)] as const],
   );
-  const file = { tokens: list, ...(beside.length > 0 && { grants: Object.fromEntries(beside) }) };
+  const file = { tokens: list, ...(beside.length > 0 && { grants: Object.fromEntries(beside) }), issuers };
   return `${JSON.stringify(file, null, 2)}\n`;
 }

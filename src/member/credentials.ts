@@ -8,12 +8,14 @@ import type { Config } from "../base/config/options.ts";
 import { readTls, readTokensFile } from "../base/config/read-file.ts";
 import { ConfigError } from "../base/config/start-error.ts";
 import type { AccessToken } from "../base/lib/access-token.ts";
+import type { IssuerSettings } from "../base/lib/issuer.ts";
 import type { TlsCredentials } from "../base/lib/tls-credentials.ts";
 import type { Logger } from "../base/observability/logger.ts";
 
 export interface Credentials {
   /** Null: everybody may do everything. */
   readonly tokens: readonly AccessToken[] | null;
+  readonly issuers: readonly IssuerSettings[];
   /** For the client port; null for plain HTTP. */
   readonly tls: TlsCredentials | null;
   /** For the peer port; null for plain HTTP. */
@@ -25,7 +27,7 @@ export function readCredentials(config: Config, logger: Logger): Credentials {
   const { authTokensFile } = config;
   const doubt = (text: string): void => logger.warn({ doubt: text }, "the token file may have a mistake");
   return {
-    tokens: authTokensFile === null ? null : readTokensFile(authTokensFile, doubt),
+    ...(authTokensFile === null ? { tokens: null, issuers: [] } : readTokensFile(authTokensFile, doubt)),
     tls: readTls(config.tlsCertFile, config.tlsKeyFile, config.tlsCaFile),
     peerTls: readTls(config.peerTlsCertFile, config.peerTlsKeyFile, config.peerTlsCaFile),
   };

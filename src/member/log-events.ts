@@ -131,8 +131,8 @@ export class LogEvents implements ReplicaObserver {
     this.#logger.error({ err: error }, "could not pass on a change: some subscribers may have missed it");
   }
 
-  audited({ sequence, action, subject, detail, by, protocol, address }: AuditEntry): void {
-    this.#logger.info({ action, subject, detail, by, protocol, address, sequence }, "audit");
+  audited({ sequence, action, subject, detail, by, person, protocol, address }: AuditEntry): void {
+    this.#logger.info({ action, subject, detail, by, person, protocol, address, sequence }, "audit");
   }
 
   applied(): void {

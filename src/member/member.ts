@@ -39,6 +39,8 @@ import { CertificateExpiry } from "./certificate-expiry.ts";
 import { CredentialFiles, readCredentials, type Credentials } from "./credentials.ts";
 import { connectionsWithin, filesNeeded, openFilesMax } from "./open-files.ts";
 import { HeldExpiry } from "../serving/held-expiry.ts";
+import { LoginExchange } from "../serving/logins/exchange.ts";
+import { loginExpiryEveryMs, removeExpiredLogins } from "../serving/logins/ending.ts";
 import { unknownStaleMs } from "../serving/member.ts";
 import { CpuShortage } from "./cpu-shortage.ts";
 import { HoldLog, holdLogEveryMs } from "./hold-log.ts";
@@ -179,6 +181,8 @@ export class Member {
       connectionsMax: limits.clients,
     });
     this.#core.every("renewals of permanent instances", permanentRenewalMs, renewPermanentInstances);
+    this.#core.shared(LoginExchange).setIssuers(access.issuers);
+    this.#core.whileLeader("expiry of logins", loginExpiryEveryMs, removeExpiredLogins);
     this.#core.every("counts of requests", 1_000, ({ core }) => core.requests.age());
     this.#core.every("search for wiped members", wipedPeersEveryMs, () =>
       wiped.ask(this.#replica?.status.membership.members ?? []),
@@ -189,9 +193,10 @@ export class Member {
       if (member.staleMs() !== unknownStaleMs) holdLog.check(core.shared(HeldExpiry).report());
     });
     this.#credentialFiles = new CredentialFiles(config, logger, (changed) => {
-      const { tokens, tls, peerTls } = changed;
+      const { tokens, issuers, tls, peerTls } = changed;
       certificates.update(changed);
       this.#core.setTokens(tokens);
+      this.#core.shared(LoginExchange).setIssuers(issuers);
       if (tls !== null) this.#http.setTls(tls);
       if (peerTls !== null) this.#network.setTls(peerTls);
     });

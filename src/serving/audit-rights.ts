@@ -23,6 +23,7 @@ export function auditFilterOf(caller: Caller): (entry: AuditEntry) => boolean {
   return (entry) => {
     const { action, subject } = entry;
     if (kindOfAction[action] === "tokens") return subject === name;
+    if (kindOfAction[action] === "logins") return entry.by === name;
     if (action.startsWith("quota.")) return subject === `token:${name}`;
     if (subject.endsWith("*") && /^\d+ keys$/.test(entry.detail)) {
       const many = resourceOf(entry, subject.slice(0, -1));
@@ -37,10 +38,10 @@ export function auditFilterOf(caller: Caller): (entry: AuditEntry) => boolean {
 
 /** Null for an entry about the cluster. */
 function resourceOf({ action }: AuditEntry, subject: string): Resource | null {
-  const [about] = action.split(".");
+  const [about = ""] = action.split(".");
   if (about === "key")
     return { kind: "keys", namespace: null, name: withoutFirstSlash(subject.replace(/^[a-z]*:?/, "")) };
-  if (about !== "configuration" && about !== "service" && about !== "override") return null;
+  if (!["configuration", "service", "override", "instance"].includes(about)) return null;
   // A long subject was cut, perhaps within an escape.
   const [namespace = "", second = "", dataId = ""] = splitNames(subject.replace(/%(?!25|2F).*$/, ""));
   if (about === "configuration") return { kind: "configurations", namespace, name: dataId };

@@ -3,6 +3,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import { RollcallError } from "../base/lib/errors.ts";
+import type { AddLogin } from "../state/administration/commands.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { MachineView } from "../state/machine/view.ts";
 import type { Register } from "../state/registry/commands.ts";
@@ -40,8 +41,8 @@ import { resourceInWords, Rights, serviceResource, type Resource } from "./right
 import type { RunningMember } from "./running-member.ts";
 import type { Slot } from "./slot.ts";
 import { timeouts } from "./limits.ts";
-import type { Identity, HeldIdentity } from "./identity.ts";
-import type { Tokens } from "./tokens.ts";
+import { originOf, type Identity, type HeldIdentity } from "./identity.ts";
+import { accessTokenOf, type Tokens } from "./tokens.ts";
 import { errorOfFailure, type Retries } from "./update.ts";
 import { hasTimeToSpare, RenewalRounds, roundMs } from "./renewal-rounds.ts";
 import type { Deadline } from "../state/registry/view.ts";
@@ -165,6 +166,18 @@ export class AdmittedCaller implements Caller {
     return new AdmittedCaller(this.#host, this.core.own.request, identity, this.#policy, null);
   }
 
+  logIn(command: AddLogin, limits?: WriteLimits): Promise<SuccessOf<"addLogin">> {
+    const token = accessTokenOf({ name: command.token, grants: [] }, { ...command, expiresAt: 0 });
+    const person = new AdmittedCaller(
+      this.#host,
+      this.request,
+      { token, rights: Rights.all },
+      this.#policy,
+      this.#slot,
+    );
+    return person.write(command, limits);
+  }
+
   get cluster(): ClusterOperations {
     return clusterOperations(this, this.#host.running().member, this.#slot);
   }
@@ -225,8 +238,7 @@ export class AdmittedCaller implements Caller {
     // A renewal that followed its deregistration would fail, and its client would register again.
     this.core.shared(RenewalRounds).hurry(this.request.address);
     if (this.#host.pause.isRecent) await this.#mustStillWait();
-    const { protocol, address } = this.request;
-    const options = { timeoutMs, idempotencyKey, by: this.name, origin: { protocol, address } };
+    const options = { timeoutMs, idempotencyKey, by: this.name, origin: originOf(this) };
     const { member } = this.#host.running();
     const result = await member.submit(inVersionInForce(member.registry, limited), options);
     const hasParts = result.ok && (result.kind === "batch" || result.kind === "nodeWrites");

@@ -4,6 +4,7 @@ import type { Action } from "../state/administration/view.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { MembershipRequest, RegistryMember } from "../cluster/replica/registry-member.ts";
 import type { Caller } from "./contract.ts";
+import { originOf } from "./identity.ts";
 import { keyResource } from "./key-resources.ts";
 import type { ClusterOperations, SeenListener } from "./member.ts";
 import { pollingOf } from "./polling.ts";
@@ -18,10 +19,10 @@ export function clusterOperations(
   member: RegistryMember,
   slot: Slot | null,
 ): ClusterOperations {
-  const { protocol, address } = caller.request;
-  const actor = { by: caller.name, protocol, address };
+  const origin = originOf(caller);
+  const actor = { by: caller.name, ...origin };
   const record = async (action: Action): Promise<void> => {
-    const options = { timeoutMs: recordMs, idempotencyKey: crypto.randomUUID(), by: actor.by, origin: actor };
+    const options = { timeoutMs: recordMs, idempotencyKey: crypto.randomUUID(), by: actor.by, origin };
     try {
       await member.submit({ kind: "recordAction", ...action }, options);
     } catch (error) {

@@ -66,6 +66,9 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "addLogin":
+    case "endLogins":
+    case "expireLogins":
     case "setAnonymous":
       return [["admin", clusterResource]];
     case "setQuota":

@@ -6,6 +6,7 @@
 import type { ReadinessCheck } from "../api/types.ts";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import type { RollcallError } from "../base/lib/errors.ts";
+import type { AddLogin } from "../state/administration/commands.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { Deadline } from "../state/registry/view.ts";
 import type { MachineView } from "../state/machine/view.ts";
@@ -94,6 +95,8 @@ export interface Caller extends Identity {
   readonly unrestricted: Caller;
   /** Like `core.own`, for writes after the request has ended. What it stores counts for this caller's token. */
   readonly lasting: Caller;
+  /** Stores a login in the name of its person, and checks no right. Only `logins/exchange.ts` calls it. */
+  logIn(command: AddLogin, limits?: WriteLimits): Promise<SuccessOf<"addLogin">>;
 
   // ------------------------------------------------------------------ view
 

@@ -1,6 +1,7 @@
 /** Who a client is, and what it has shown for that. */
 
 import { grantsOf, type AccessToken } from "../base/lib/access-token.ts";
+import type { Origin } from "../state/common/shared-state.ts";
 import { Rights } from "./rights.ts";
 
 /** What a client has shown, wherever its protocol carries it. A token wins over a certificate. */
@@ -33,3 +34,8 @@ export const reader: Identity = {
   token: null,
   rights: new Rights(grantsOf({ rights: ["read"], namespace: null, servicePrefix: null })),
 };
+
+/** For the audit trail and histories. */
+export function originOf({ request, token }: Pick<Identity, "token"> & { readonly request: Origin }): Origin {
+  return { protocol: request.protocol, address: request.address, person: token?.login?.person };
+}

@@ -35,6 +35,8 @@ export interface Policy {
    * are. With `unrecorded` it does not count as a client that comes without a token.
    */
   readonly tokenless?: "recorded" | "unrecorded";
+  /** The rate limit that it counts in. By default that follows from `right`. */
+  readonly rate?: "logins";
 }
 
 export const policies = {
@@ -42,6 +44,14 @@ export const policies = {
   console: { right: "open", scope: "nothing", priority: "high", shows: "nothing" },
   documentation: { right: "open", scope: "nothing", priority: "list", shows: "nothing" },
   logIn: { right: "any", scope: "nothing", priority: "high", shows: "nothing" },
+  exchange: {
+    right: "any",
+    scope: "nothing",
+    priority: "read",
+    shows: "nothing",
+    tokenless: "unrecorded",
+    rate: "logins",
+  },
   inspectMember: { right: "read", scope: "nothing", priority: "high", shows: "nothing" },
   readCluster: { right: "read", scope: "cluster", priority: "list", shows: "data" },
   discover: { right: "read", scope: "services", priority: "read", shows: "instances" },

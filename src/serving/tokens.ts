@@ -1,7 +1,7 @@
 /**
- * Finds the token that a client has shown, in the token file or else in the replicated state. Without a token file
- * every client may do everything, which is the default for a trusted network. With one, a client that shows no token gets
- * the anonymous grants.
+ * Finds the token that a client has shown, in the token file or else in the replicated state. A login is one more secret
+ * of a stored token. Without a token file every client may do everything, which is the default for a trusted network.
+ * With one, a client that shows no token gets the anonymous grants.
  *
  * A member stores only the SHA-256 of a token. A fast hash is enough, because tokens are random.
  */
@@ -11,14 +11,22 @@ import { grantsOf, type AccessToken } from "../base/lib/access-token.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
+import { loginPrefix } from "../base/lib/person.ts";
 import { Anonymous } from "./anonymous.ts";
 import type { Credentials, Identity } from "./identity.ts";
 import { OwnLinks } from "./legacy/own-links.ts";
 import { Rights } from "./rights.ts";
 import type { IncomingRequest } from "./request.ts";
-import { hintOf, isSealed, seal, unseal } from "./temporary-secrets.ts";
+import { isSealed, seal, TemporarySecrets } from "./temporary-secrets.ts";
 import { isInForce } from "../state/common/versions.ts";
-import { hasExpired, type Secret, type Token, type TokensView } from "../state/administration/view.ts";
+import {
+  hasExpired,
+  type Login,
+  type LoginsView,
+  type Secret,
+  type Token,
+  type TokensView,
+} from "../state/administration/view.ts";
 import { unknownStaleMs, type RegistryMember } from "../cluster/replica/registry-member.ts";
 
 /**
@@ -28,7 +36,6 @@ import { unknownStaleMs, type RegistryMember } from "../cluster/replica/registry
 export const failureLimits = { failuresMax: 20, windowMs: 60_000, addressesMax: 10_000 } as const;
 
 const rotated = "-old";
-const unsealedMax = 20_000;
 
 /** `echo TOKEN | sha256sum` makes the digest of a token and a line break. */
 const endings = ["", "\n", "\r\n"];
@@ -39,23 +46,25 @@ type Origin = Pick<IncomingRequest, "protocol" | "address">;
 export class Tokens {
   readonly #member: () => Member | null;
   /** Made at the first use of a stored secret, and dropped with it. */
-  readonly #stored = new WeakMap<Token, Map<Secret, Identity>>();
-  /** The stored tokens as `haveChanged` saw them last, and when the next of their secrets expires. */
-  #seen: { readonly edition: object | null; readonly nextExpiryMs: number } = {
-    edition: null,
-    nextExpiryMs: 0,
-  };
+  readonly #stored = new WeakMap<Token, WeakMap<Secret, Identity>>();
+  /** The editions of the stored tokens and of the logins, as `haveChanged` saw them last. */
+  #seen: { readonly tokens?: object; readonly logins?: object } = {};
+  /** When the next secret expires that may be in use. */
+  #nextExpiryMs = 0;
   readonly #anonymous = new Anonymous();
   readonly #ownLinks = new OwnLinks();
   inFile: readonly AccessToken[] = [];
   #isOpen = true;
   #byDigest = new Map<string, Identity>();
   #byName = new Map<string, Identity>();
-  /** Made for the first temporary secret after a change of the tokens. */
-  #hints: { readonly edition: object | undefined; readonly digests: ReadonlyMap<string, string> } | null =
-    null;
-  /** By the digest of a temporary secret. Decrypting one took 50 µs, and clients send it with every request. */
-  readonly #unsealed = new Map<string, { readonly digest: string; readonly endsAt: number }>();
+  readonly #temporary = new TemporarySecrets({
+    edition: () => [this.#byDigest, this.#storedTokens?.edition, this.#logins?.edition, this.#logins?.size],
+    digests: () => [...this.#byDigest.keys(), ...this.#storedSecrets().map(({ digest }) => digest)],
+    digestOf: (secret) => {
+      const token = this.#withSecret(secret)?.token;
+      return token ? digestOf(token) : null;
+    },
+  });
   #failures = new Map<string, number>();
   #windowEndsMs = 0;
 
@@ -69,7 +78,6 @@ export class Tokens {
     const known = (tokens ?? []).map((token) => ({ token, rights: new Rights(grantsOf(token)) }));
     this.inFile = tokens ?? [];
     this.#isOpen = tokens === null;
-    this.#hints = null;
     this.#byDigest = new Map(known.map((one) => [digestOf(one.token), one]));
     this.#byName = new Map(known.map((one) => [one.token.name, one]));
   }
@@ -124,11 +132,13 @@ export class Tokens {
   /** Counts a wrong token. Returns `unauthenticated`, or `rate_limited` after too many from the address. */
   refusalOf(token: string, address: string): RollcallError {
     // Not counted: a whole fleet's logins may end together, and clients do not log in again after `rate_limited`.
-    if (isSealed(token) && unseal(token, this.#digestsByHint()) !== null)
+    if (this.#temporary.isGenuine(token))
       return new RollcallError(
         "unauthenticated",
         "An access token from Nacos' login works only for Nacos' API, and only until it or its token ends. Log in again.",
       );
+    if (token.startsWith(loginPrefix))
+      return new RollcallError("unauthenticated", "This login has ended. Log in again.");
     const expired = this.#storedTokens?.withDigest(hash("sha256", token)) ?? null;
     const why =
       expired === null
@@ -182,23 +192,37 @@ export class Tokens {
     yield new Rights(this.#storedTokens?.anonymous?.grants ?? []);
   }
 
-  /** Whether a stored token has changed or expired since the last call. */
+  /** Whether a stored token has changed or expired, or a login has ended, since the last call. */
   haveChanged(): boolean {
-    const stored = this.#storedTokens;
+    const [tokens, logins] = [this.#storedTokens?.edition, this.#logins?.edition];
     const nowMs = Date.now();
-    if (stored === null || (stored.edition === this.#seen.edition && nowMs < this.#seen.nextExpiryMs))
+    if (tokens === undefined || logins === undefined) return false;
+    if (tokens === this.#seen.tokens && logins === this.#seen.logins && nowMs < this.#nextExpiryMs)
       return false;
-    let nextExpiryMs = Infinity;
-    for (const { secret, previous } of stored.all())
-      for (const one of [secret, previous])
-        if (one !== null && !hasExpired(one, nowMs))
-          nextExpiryMs = Math.min(nextExpiryMs, one.expiresAt ?? Infinity);
-    this.#seen = { edition: stored.edition, nextExpiryMs };
+    this.#seen = { tokens, logins };
+    this.#nextExpiryMs = Infinity;
+    for (const secret of this.#storedSecrets()) if (!hasExpired(secret, nowMs)) this.#noteExpiry(secret);
     return true;
+  }
+
+  #noteExpiry({ expiresAt }: Secret): void {
+    this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresAt ?? Infinity);
+  }
+
+  #storedSecrets(): readonly Secret[] {
+    const tokens = [...(this.#storedTokens?.all() ?? [])];
+    const ofTokens = tokens.flatMap(({ secret, previous }) =>
+      previous === null ? [secret] : [secret, previous],
+    );
+    return [...ofTokens, ...(this.#logins?.all() ?? [])];
   }
 
   get #storedTokens(): TokensView | null {
     return this.#member()?.registry.administration.tokens ?? null;
+  }
+
+  get #logins(): LoginsView | null {
+    return this.#member()?.registry.administration.logins ?? null;
   }
 
   #withName(name: string): Identity | undefined {
@@ -219,21 +243,30 @@ export class Tokens {
     const inFile = this.#byDigest.get(digest);
     if (inFile !== undefined) return this.#withLinks(inFile);
     const stored = this.#storedTokens?.withDigest(digest) ?? null;
-    if (stored === null) return undefined;
+    if (stored === null) return this.#withLogin(digest);
     const secret = stored.previous?.digest === digest ? stored.previous : stored.secret;
     return this.#withLinks(this.#identityOf(stored, secret));
   }
 
+  #withLogin(digest: string): Identity | undefined {
+    const login = this.#logins?.withDigest(digest);
+    const stored = login && this.#storedTokens?.named(login.token);
+    if (!stored || hasExpired(stored.secret, Date.now())) return undefined;
+    return this.#withLinks(this.#identityOf(stored, login));
+  }
+
   /** Undefined once the secret has expired. */
-  #identityOf(stored: Token, secret: Secret): Identity | undefined {
+  #identityOf(stored: Token, secret: Secret | Login): Identity | undefined {
     if (hasExpired(secret, Date.now())) return undefined;
-    const identities = this.#stored.get(stored) ?? new Map<Secret, Identity>();
+    const identities = this.#stored.get(stored) ?? new WeakMap<Secret, Identity>();
     const known = identities.get(secret);
     if (known !== undefined) return known;
-    const { name, grants } = stored;
-    const sha256 = Buffer.from(secret.digest, "hex");
-    const token = { name, sha256, rights: [], namespace: null, servicePrefix: null, grants };
-    const identity = { token, rights: new Rights(grantsOf(token), stored.defaultNamespace) };
+    const token = accessTokenOf(stored, secret);
+    // A token with 100 grants has large rights, so its logins share them.
+    const shared = secret === stored.secret ? undefined : this.#identityOf(stored, stored.secret)?.rights;
+    const identity = { token, rights: shared ?? new Rights(grantsOf(token), stored.defaultNamespace) };
+    // A new login is no change for `haveChanged`.
+    this.#noteExpiry(secret);
     this.#stored.set(stored, identities.set(secret, identity));
     return identity;
   }
@@ -250,30 +283,8 @@ export class Tokens {
   /** In our own API, an administrator's temporary secret could make a lasting token. */
   #withTemporary(value: string, protocol: string): Identity | undefined {
     if (protocol !== "nacos" || !isSealed(value)) return undefined;
-    const key = hash("sha256", value);
-    let known = this.#unsealed.get(key);
-    if (known === undefined) {
-      const temporary = unseal(value, this.#digestsByHint());
-      const token = temporary && this.#withSecret(temporary.secret)?.token;
-      if (!token) return undefined;
-      if (this.#unsealed.size >= unsealedMax) this.#unsealed.clear();
-      known = { digest: digestOf(token), endsAt: temporary.endsAt };
-      this.#unsealed.set(key, known);
-    }
-    return Date.now() < known.endsAt ? this.#withDigest(known.digest) : undefined;
-  }
-
-  #digestsByHint(): ReadonlyMap<string, string> {
-    const stored = this.#storedTokens;
-    if (this.#hints === null || this.#hints.edition !== stored?.edition) {
-      const secrets = [...(stored?.all() ?? [])].flatMap(({ secret, previous }) => [
-        secret,
-        previous ?? secret,
-      ]);
-      const all = [...secrets.map(({ digest }) => digest), ...this.#byDigest.keys()];
-      this.#hints = { edition: stored?.edition, digests: new Map(all.map((one) => [hintOf(one), one])) };
-    }
-    return this.#hints.digests;
+    const digest = this.#temporary.digestIn(value);
+    return digest === null ? undefined : this.#withDigest(digest);
   }
 
   #countFailure(address: string): RollcallError | null {
@@ -292,6 +303,15 @@ export class Tokens {
       this.#failures.set(address, failures + 1);
     return null;
   }
+}
+
+export function accessTokenOf(
+  { name, grants }: Pick<Token, "name" | "grants">,
+  secret: Secret | Pick<Login, "digest" | "person" | "expiresAt">,
+): AccessToken {
+  const sha256 = Buffer.from(secret.digest, "hex");
+  const token = { name, sha256, rights: [], namespace: null, servicePrefix: null, grants };
+  return "person" in secret ? { ...token, login: secret } : token;
 }
 
 /** Clients give up after a refusal, so a member that cannot judge a token sends them elsewhere. */

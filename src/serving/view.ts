@@ -159,6 +159,9 @@ export class View implements MachineView {
       get tokens() {
         return forCluster().administration.tokens;
       },
+      get logins() {
+        return forCluster().administration.logins;
+      },
       audit: (query) =>
         this.#found(this.#all.administration.audit({ ...query, isShown: auditFilterOf(this.#caller) })),
     };

@@ -14,7 +14,7 @@ function newFolder(): string {
 
 /** Whose tokens a member that reads the file would accept. */
 function accepted(file: string, ...tokens: readonly string[]): readonly (string | undefined)[] {
-  const known = readTokensFile(file);
+  const known = readTokensFile(file).tokens;
   const digest = (token: string): string => createHash("sha256").update(token).digest("hex");
   return tokens.map(
     (token) => known.find(({ sha256 }) => Buffer.from(sha256).toString("hex") === digest(token))?.name,
@@ -71,7 +71,7 @@ test("--namespace limits a token, and the command says what the token may do", a
     "It may read team-a/services, team-a/configurations; write team-a/services, team-a/configurations.",
   );
   const grants = ["read", "write"].map((right) => ({ right, on: "configurations", namespace: "team-a" }));
-  expect(readTokensFile(file)).toMatchObject([{ namespace: "team-a", grants }]);
+  expect(readTokensFile(file).tokens).toMatchObject([{ namespace: "team-a", grants }]);
   // The fields that members of earlier releases accept.
   expect(Object.keys(JSON.parse(readFileSync(file, "utf8")).tokens[0])).toEqual([
     "name",
@@ -108,7 +108,7 @@ test("the file keeps its mode and its links, and what is wrong leaves it as it w
   symlinkSync(file, link);
   await rollcall("tokens", "add", "b", "--rights", "read", "--file", link);
   expect(statSync(file).mode & 0o777).toBe(0o640);
-  expect(readTokensFile(file)).toHaveLength(2);
+  expect(readTokensFile(file).tokens).toHaveLength(2);
 
   const before = readFileSync(file, "utf8");
   const refused = [

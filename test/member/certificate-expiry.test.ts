@@ -27,7 +27,7 @@ test("a certificate that expires within 30 days is in the log and in the checks,
   const endMs = new X509Certificate(cert).validToDate.getTime();
   const [endDay] = new Date(endMs).toISOString().split("T");
 
-  expiry.update({ tokens: null, tls, peerTls: tls }, endMs - 31 * dayMs);
+  expiry.update({ tokens: null, issuers: [], tls, peerTls: tls }, endMs - 31 * dayMs);
   expect(expiry.checks(endMs - 31 * dayMs)).toEqual([]);
   expect(log).toEqual([]);
   expect(await metrics.render()).toContain(

@@ -65,6 +65,8 @@ export class LocalMember implements RegistryMember {
   otherReports = (): readonly (readonly [string, ServingReport | null])[] => [];
   #servingReport = (): ServingReport | null => null;
   starting = false;
+  /** Stamps the next commands. */
+  wallClock = (): number => 1_760_000_000_000 + this.#clusterTime;
   #localListeners: LocalListeners = () => [];
   #localClients: LocalClients = () => ({ clients: [], security: null });
   #watchProgress: WatchProgress = (_revision, _budgetMs, end) => end(true);
@@ -360,7 +362,7 @@ export class LocalMember implements RegistryMember {
     const envelope = {
       command,
       member: this.id,
-      at: 1_760_000_000_000 + this.#clusterTime,
+      at: this.wallClock(),
       idempotencyKey: options?.idempotencyKey ?? null,
       by: options?.by ?? null,
       origin: originFor(command, options?.origin, {

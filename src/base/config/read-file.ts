@@ -2,8 +2,10 @@
 
 import { createSecureContext } from "node:tls";
 import type { AccessToken } from "../lib/access-token.ts";
+import type { IssuerSettings } from "../lib/issuer.ts";
 import type { TlsCredentials } from "../lib/tls-credentials.ts";
 import { ConfigError } from "./start-error.ts";
+import { readIssuers } from "./read-issuers.ts";
 import { readTokens, type Doubt } from "./read-tokens.ts";
 import { readFileBytes, readFileText, readFirstLine, readPem } from "./text-file.ts";
 
@@ -30,9 +32,15 @@ function longEnough(secret: string, file: string): string {
   throw new ConfigError([`The first line of the ${file} must have at least 16 characters.`]);
 }
 
-/** The access tokens that the file lists. `doubt` receives a warning for each likely mistake. */
-export function readTokensFile(path: string, doubt?: Doubt): readonly AccessToken[] {
-  return readTokens({ path, text: readFileText(`The token file ${path}`, path, ofMember), doubt });
+export interface TokenFile {
+  readonly tokens: readonly AccessToken[];
+  readonly issuers: readonly IssuerSettings[];
+}
+
+/** `doubt` receives a warning for each likely mistake. */
+export function readTokensFile(path: string, doubt?: Doubt): TokenFile {
+  const text = readFileText(`The token file ${path}`, path, ofMember);
+  return { tokens: readTokens({ path, text, doubt }), issuers: readIssuers({ path, text }) };
 }
 
 /** A certificate, its key, and perhaps the CA of the other side. Null without a certificate. */

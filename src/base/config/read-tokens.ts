@@ -23,7 +23,8 @@ export type Doubt = (warning: string, kind?: "ignored") => void;
 
 /**
  * `{"tokens": [{"name", "sha256", "rights"?, "namespace"?, "servicePrefix"?, "grants"?}]}`, with at least one token.
- * A token's grants may also stand in `"grants": {NAME: ...}` beside the list. Throws a ConfigError with all problems. No message repeats a digest.
+ * A token's grants may also stand in `"grants": {NAME: ...}` beside the list, as `issuers` does (`read-issuers.ts`).
+ * Throws a ConfigError with all problems. No message repeats a digest.
  */
 export function readTokens({
   path,
@@ -82,9 +83,9 @@ function listIn(
       });
       // A text may be a comment, or the address of a schema.
       for (const [name, given] of Object.entries(others))
-        if (typeof given === "object")
+        if (typeof given === "object" && name !== "issuers")
           ignored.push(
-            `in line ${lineOf(name)}: ${JSON.stringify(name)} is ignored, because the file has only tokens and grants`,
+            `in line ${lineOf(name)}: ${JSON.stringify(name)} is ignored, because the file has only tokens, grants and issuers`,
           );
       const list = tokens.map((one) => ({ grants: grantsByName.get(one.name), ...one }));
       return { list, lineOf, doubts, ignored };

@@ -1,6 +1,7 @@
 /** The rights of a bearer token. The token itself is never kept, only its digest. */
 
 import { isName } from "./names.ts";
+import type { Person } from "./person.ts";
 import { isReserved } from "./reserved.ts";
 
 export const accessRights = ["read", "write", "operate", "check", "admin"] as const;
@@ -78,6 +79,8 @@ export interface AccessToken {
   readonly namespace: string | null;
   /** The prefix of the services that `rights` cover; null for all. */
   readonly servicePrefix: string | null;
+  /** Set if the secret is a login. `expiresAt`: wall clock, ms since 1970. */
+  readonly login?: { readonly person: Person; readonly expiresAt: number };
   /** In addition to `rights`. */
   readonly grants?: readonly Grant[];
 }

@@ -2,7 +2,15 @@
 
 import { exactTime } from "./in-words.ts";
 
-export const auditKinds = ["keys", "configurations", "tokens", "settings", "membership"] as const;
+export const auditKinds = [
+  "keys",
+  "configurations",
+  "tokens",
+  "settings",
+  "membership",
+  "logins",
+  "instances",
+] as const;
 export type AuditKind = (typeof auditKinds)[number];
 
 /** The names are stored and public, so they stay. */
@@ -32,6 +40,12 @@ export const kindOfAction = {
   "member.remove": "membership",
   "leader.transfer": "membership",
   "cluster.restore": "membership",
+  "login.begin": "logins",
+  "login.end": "logins",
+  "instance.drain": "instances",
+  "instance.undrain": "instances",
+  "instance.change": "instances",
+  "instance.deregister": "instances",
 } as const satisfies Record<string, AuditKind>;
 
 export type AuditAction = keyof typeof kindOfAction;
@@ -47,7 +61,7 @@ export function detailInWords(entry: {
 }): string {
   const { action, count = 1, firstAt = "" } = entry;
   // The stored words are replicated state, so they keep their milliseconds. Other actions quote what people wrote.
-  const detail = action.startsWith("token.")
+  const detail = /^(token|login)\./.test(action)
     ? entry.detail.replace(/(?<=expires after |overlap )(\d+) ms/, (_, ms: string) => exactTime(Number(ms)))
     : entry.detail;
   const repeats = count > 1 ? `${count} times since ${firstAt.replace(/\.\d+Z$/, "Z")}` : "";

@@ -18,6 +18,13 @@ export function exactTime(ms: number): string {
   return `${ms / unitMs}${unit}`;
 }
 
+/** The inverse of `exactTime`, in milliseconds. A number alone counts as milliseconds. Null for any other text. */
+export function parseTime(text: string): number | null {
+  const [, number, unit] = /^(\d{1,12})(ms|s|m|h|d)?$/.exec(text) ?? [];
+  const unitMs = Object.entries(timeUnits).find(([name]) => name === unit)?.[1] ?? 1;
+  return number === undefined ? null : Number(number) * unitMs;
+}
+
 /** 1 member, 2 members. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;

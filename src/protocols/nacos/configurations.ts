@@ -20,6 +20,7 @@ import { deletedFolder } from "../../state/keyspace/user-keys.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import type { KeyspaceView } from "../../state/keyspace/view.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
+import { authorInWords } from "../../base/lib/person.ts";
 import type { Resource } from "../../serving/rights.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { filterInSteps } from "../../base/lib/steps.ts";
@@ -197,7 +198,7 @@ export async function remove(
       if (!condition(present)) return { operations: [], result: false };
       const operations: Operation[] = [{ kind: "delete", name: configurationKeyName(name) }];
       if (present === null) return { operations, result: true };
-      const deleted = { by: writer.caller.name, at: Date.now() };
+      const deleted = { by: authorOf(writer), at: Date.now() };
       const value = encode(writer, { ...versionOf(present), deleted, earlier: [...present.earlier] });
       if (value.length <= keyspaceLimits.keyValueBytes)
         operations.push({ kind: "put", name: deletedKeyName(name), value, lease: "" });
@@ -246,7 +247,7 @@ function supersede(writer: Writer, name: ConfigurationName, fields: Fields): rea
   const present = findConfiguration(view, name);
   const last = present ?? findDeleted(view, name);
   const earlier = last === null ? [] : [versionOf(last), ...last.earlier];
-  const value = encode(writer, { ...fields, by: writer.caller.name, isFirst: present === null, earlier });
+  const value = encode(writer, { ...fields, by: authorOf(writer), isFirst: present === null, earlier });
   if (value.length > keyspaceLimits.keyValueBytes)
     throw new RollcallError(
       "too_large",
@@ -256,6 +257,10 @@ function supersede(writer: Writer, name: ConfigurationName, fields: Fields): rea
     { kind: "put", name: configurationKeyName(name), value, lease: "" },
     { kind: "delete", name: deletedKeyName(name) },
   ];
+}
+
+function authorOf({ caller }: Writer): string | null {
+  return authorInWords(caller.name, caller.token?.login?.person);
 }
 
 function encode({ caller }: Writer, configuration: Stored): Buffer {

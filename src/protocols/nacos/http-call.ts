@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import type { ErrorCode, RollcallError } from "../../base/lib/errors.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
+import { json, text, type HttpResponse, type WholeResponse } from "../../serving/listeners/http/response.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import { route, type Method, type Route, type HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";
@@ -68,7 +68,7 @@ export function placeIn({ parameters, caller, exchange }: NacosCall): Place {
 export function success(
   { api }: Pick<NacosCall, "api">,
   data: object | string | number | boolean | null,
-): HttpResponse {
+): WholeResponse {
   if (api !== 1) return json(200, { code: 0, message: "success", data });
   return typeof data === "object" ? json(200, data) : text(200, String(data));
 }

@@ -26,7 +26,7 @@ const version = details.extend({
   type: z.string().regex(/^[\w.-]*$/),
   /** Set by clients that encrypt the content. */
   encryptedDataKey: z.string(),
-  /** The name of the token; null without tokens. */
+  /** The name of the token, and before it the person of a login. Null without tokens. */
   by: z.string().nullable(),
   /** Milliseconds since 1970. */
   modifiedAt: z.number(),

@@ -16,9 +16,7 @@ import {
   removeMember,
   transferLeadership,
 } from "./routes/cluster.ts";
-import { consoleFile, consolePage } from "./routes/console.ts";
 import { discover, explain } from "./routes/discovery.ts";
-import { documentation, documentationStyle, errorPage, openapi } from "./routes/documentation.ts";
 import { live, ready, readyAtRoot } from "./routes/health.ts";
 import { metrics } from "./routes/metrics.ts";
 import { listHistory, listRecentEvents } from "./routes/history.ts";
@@ -26,6 +24,7 @@ import { endHolds, getHolds, turnHoldsOff, turnHoldsOn } from "./routes/holds.ts
 import { deregister, drain, drainProgress, get, patch, register } from "./routes/instances.ts";
 import { attachPresence } from "./routes/presence.ts";
 import { getLeases } from "./routes/leases.ts";
+import { endLogins, listLogins } from "./routes/logins.ts";
 import { renewMany, renewOne } from "./routes/renewals.ts";
 import { listNamespaces, listServices, removeService } from "./routes/services.ts";
 import { deleteOverride, getSettings, putOverride, putSettings } from "./routes/settings.ts";
@@ -35,6 +34,7 @@ import { addToken, changeToken, listTokens, removeToken, rotateToken } from "./r
 import { getUsage } from "./routes/usage.ts";
 import { watchServices } from "./routes/watch.ts";
 import { keyEndpoints } from "./stores/endpoints.ts";
+import { loginEndpoints, pageEndpoints } from "./web/endpoints.ts";
 
 export const endpoints: readonly Endpoint[] = [
   register,
@@ -76,6 +76,9 @@ export const endpoints: readonly Endpoint[] = [
   changeToken,
   rotateToken,
   removeToken,
+  ...loginEndpoints,
+  listLogins,
+  endLogins,
   getAnonymous,
   putAnonymous,
   deleteAnonymous,
@@ -93,12 +96,7 @@ export const endpoints: readonly Endpoint[] = [
   ready,
   readyAtRoot,
   metrics,
-  consolePage,
-  consoleFile,
-  openapi,
-  documentation,
-  documentationStyle,
-  errorPage,
+  ...pageEndpoints,
 ];
 
 /** The endpoints that need to know how gateways store their data. */

@@ -1,6 +1,7 @@
 /**
  * Rate limits for reads and writes, off by default. They apply to each token on this member, and without a token to each address.
  * Requests of high priority, such as renewals and deregistrations, are neither counted nor refused, unless they read data.
+ * Logins always have a limit, because anybody can ask for one.
  */
 
 import { RollcallError } from "../../base/lib/errors.ts";
@@ -14,6 +15,8 @@ export interface Rates {
 
 export const noRates: Rates = { reads: 0, writes: 0 };
 
+const loginsPerSecond = 20;
+
 /** Requests are counted in windows of this length, so a client may use all of its requests at once. Seconds. */
 const windowSeconds = 10;
 
@@ -22,7 +25,7 @@ const clientsMax = 100_000;
 
 /** How much of its limit a client has used, this request included. */
 export interface RateUsage {
-  readonly kind: keyof Rates;
+  readonly kind: keyof Rates | "logins";
   readonly quota: number;
   readonly windowSeconds: number;
   readonly left: number;
@@ -49,9 +52,9 @@ export class RateLimits {
    * Counts a request. `token`: its name; null without one. Throws
    * `rate_limited` if its token, or without one its address, has no requests left.
    */
-  count(client: Client, { right, priority, shows }: Policy, token: string | null): void {
-    const kind = right === "write" || right === "operate" || right === "check" ? "writes" : "reads";
-    const quota = this.#rates[kind] * windowSeconds;
+  count(client: Client, { right, priority, shows, rate }: Policy, token: string | null): void {
+    const kind = rate ?? (right === "write" || right === "operate" || right === "check" ? "writes" : "reads");
+    const quota = (kind === "logins" ? loginsPerSecond : this.#rates[kind]) * windowSeconds;
     if (quota === 0 || (priority === "high" && shows === "nothing")) return;
     const nowMs = this.#nowMs();
     if (nowMs >= this.#windowEndsMs) {

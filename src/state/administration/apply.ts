@@ -1,28 +1,32 @@
-/** Applies the commands on tokens and quotas. */
+/** Applies the commands on tokens, logins and quotas. */
 
 import { defaultNamespaceOf, type Grant } from "../../base/lib/access-token.ts";
 import { anonymousName, needsToken } from "../../base/lib/anonymous.ts";
 import { hasAtMost } from "../../base/lib/characters.ts";
-import { isName, nameRule } from "../../base/lib/names.ts";
+import { compareText, isName, nameRule } from "../../base/lib/names.ts";
 import { isWhole } from "../registry/declaration.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { hasLimit, type Quotas } from "../common/quotas.ts";
 import {
   administrationLimits,
+  type AddLogin,
   type AddToken,
   type AdministrationCommand,
   type AdministrationResult,
   type ChangeToken,
+  type EndLogins,
   type RotateToken,
   type SetQuota,
   type SetAnonymous,
 } from "./commands.ts";
 import { isInForce } from "../common/versions.ts";
+import type { Logins } from "./logins.ts";
 import type { StoredTokens } from "./tokens.ts";
-import { hasExpired, type Secret, type Token } from "./view.ts";
+import { hasExpired, type Login, type Secret, type Token } from "./view.ts";
 
 interface Context {
   readonly tokens: StoredTokens;
+  readonly logins: Logins;
   readonly quotas: Quotas;
   /** Wall clock of the member that took the request, ms since 1970. */
   readonly at: number;
@@ -40,11 +44,18 @@ function carryOut(context: Context, command: AdministrationCommand): Failure | n
   if (command.kind === "setQuota") return setQuota(context, command);
   if (command.kind === "setAnonymous") return setAnonymous(context, command);
   if (command.kind === "addToken") return addToken(context, command);
+  if (command.kind === "addLogin") return addLogin(context, command);
+  if (command.kind === "endLogins") return endLogins(context, command);
+  if (command.kind === "expireLogins") {
+    context.logins.removeAll((login) => hasExpired(login, command.until));
+    return null;
+  }
   const token = context.tokens.named(command.name);
   if (token === null) return failure("not_found", `no token ${command.name} is stored in the cluster`);
   if (command.kind === "rotateToken") return rotateToken(context, token, command);
   if (command.kind === "changeToken") return changeToken(context, token, command);
   context.tokens.remove(token.name);
+  context.logins.removeAll((login) => login.token === token.name);
   return null;
 }
 
@@ -53,7 +64,7 @@ function addToken(context: Context, { name, digest, grants, lifetimeMs }: AddTok
   if (!isName(name)) return failure("invalid_argument", `the name of a token must be ${nameRule}`);
   if (tokens.named(name) !== null)
     return failure("conflict", `the token ${name} exists already; rotate it, or remove it first`);
-  const fault = digestFault(tokens, digest) ?? grantsFault(grants) ?? durationFault(lifetimeMs);
+  const fault = digestFault(context, digest) ?? grantsFault(grants) ?? durationFault(lifetimeMs);
   if (fault !== null) return fault;
   if (tokens.size >= administrationLimits.tokens)
     return failure("storage_full", `there are ${administrationLimits.tokens} tokens already; remove some`);
@@ -62,12 +73,9 @@ function addToken(context: Context, { name, digest, grants, lifetimeMs }: AddTok
   return null;
 }
 
-function rotateToken(
-  { tokens, at }: Context,
-  token: Token,
-  { digest, overlapMs }: RotateToken,
-): Failure | null {
-  const fault = digestFault(tokens, digest) ?? durationFault(overlapMs);
+function rotateToken(context: Context, token: Token, { digest, overlapMs }: RotateToken): Failure | null {
+  const { tokens, at } = context;
+  const fault = digestFault(context, digest) ?? durationFault(overlapMs);
   if (fault !== null) return fault;
   // Programs that still use the oldest secret would stop without warning. No overlap is meant for a leak, and ends both.
   if (overlapMs > 0 && token.previous !== null && !hasExpired(token.previous, at))
@@ -101,6 +109,57 @@ function changeToken(context: Context, token: Token, change: ChangeToken): Failu
   return null;
 }
 
+function addLogin(context: Context, command: AddLogin): Failure | null {
+  const { tokens, logins, at } = context;
+  const { digest, token, person, lifetimeMs } = command;
+  const fault = digestFault(context, digest) ?? loginFault(command);
+  if (fault !== null) return fault;
+  const stored = tokens.named(token);
+  if (stored === null)
+    return failure("conflict", `the token ${token} is not stored in the cluster; add it first`);
+  if (hasExpired(stored.secret, at))
+    return failure("conflict", `the token ${token} has expired; rotate it first`);
+  const all = logins.all();
+  const own = all.filter((login) => login.person.id === person.id);
+  // Dead pods never log out, and their logins must not keep out the living ones.
+  const replaced = own.length < administrationLimits.loginsPerPerson ? null : own.reduce(olderLogin);
+  const kept = all.filter((login) => login !== replaced);
+  if (kept.filter((login) => login.token === token).length >= administrationLimits.loginsPerToken)
+    return failure(
+      "storage_full",
+      `the token ${token} has ${administrationLimits.loginsPerToken} logins already; end some`,
+    );
+  if (kept.length >= administrationLimits.logins)
+    return failure("storage_full", `there are ${administrationLimits.logins} logins already; end some`);
+  if (replaced !== null) logins.removeAll((login) => login === replaced);
+  // On a full second, so that members review their open watches at most once a second for expired logins.
+  const expiresAt = Math.ceil((at + lifetimeMs) / 1_000) * 1_000;
+  logins.add({ digest, token, person, createdAt: at, expiresAt });
+  return null;
+}
+
+function olderLogin(left: Login, right: Login): Login {
+  return (left.createdAt - right.createdAt || compareText(left.digest, right.digest)) < 0 ? left : right;
+}
+
+function loginFault({ person, lifetimeMs }: AddLogin): Failure | null {
+  const { personIdChars, personNameChars, loginMsMax } = administrationLimits;
+  if (!isWhole(lifetimeMs, 1, loginMsMax))
+    return failure("invalid_argument", `a login must last from 1 to ${loginMsMax} ms`);
+  if (hasAtMost(personIdChars, person.id) && hasAtMost(personNameChars, person.name)) return null;
+  return failure(
+    "invalid_argument",
+    `a person's id may have ${personIdChars} characters, and a person's name ${personNameChars}`,
+  );
+}
+
+function endLogins({ logins }: Context, { personId, digest }: EndLogins): Failure | null {
+  const ended = logins.removeAll(
+    (login) => login.person.id === personId && (digest === null || login.digest === digest),
+  );
+  return ended > 0 ? null : failure("not_found", `${personId} has no such login`);
+}
+
 function setAnonymous(context: Context, { grants, networks }: SetAnonymous): Failure | null {
   const { tokens } = context;
   const { anonymousNetworks, networkChars } = administrationLimits;
@@ -127,9 +186,10 @@ function secretOf(digest: string, at: number, lifetimeMs: number | null): Secret
   return { digest, expiresAt: lifetimeMs === null ? null : at + lifetimeMs };
 }
 
-function digestFault(tokens: StoredTokens, digest: string): Failure | null {
+function digestFault({ tokens, logins }: Context, digest: string): Failure | null {
   if (!/^[0-9a-f]{64}$/.test(digest)) return failure("invalid_argument", "sha256 must be 64 hex digits");
-  return tokens.withDigest(digest) === null ? null : failure("conflict", "a token has this secret already");
+  const isFree = tokens.withDigest(digest) === null && logins.withDigest(digest) === null;
+  return isFree ? null : failure("conflict", "a token has this secret already");
 }
 
 function grantsFault(grants: readonly Grant[]): Failure | null {

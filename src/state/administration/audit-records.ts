@@ -3,6 +3,7 @@
 import { auditActions } from "../../base/lib/audit.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { numberKey, Recorded } from "../common/records.ts";
+import { personFields, readPerson } from "./codec.ts";
 import type { AuditEntry } from "./view.ts";
 
 /** It is changed when an entry comes or goes, and deleted with its last entry. */
@@ -70,8 +71,9 @@ export class SingleAuditEntry extends AuditRecord {
 }
 
 function entryFields(entry: AuditEntry): readonly unknown[] {
-  const { at, member, by, protocol, address, action, subject, detail, count, firstAt } = entry;
+  const { at, member, by, protocol, address, action, subject, detail, count, firstAt, person } = entry;
   const fields = [at, member, by, protocol, address, action, subject, detail];
+  if (person !== undefined) return [...fields, count, firstAt, ...personFields(person)];
   return count === 1 ? fields : [...fields, count, firstAt];
 }
 
@@ -89,5 +91,6 @@ function readEntry(sequence: number, fields: FieldReader): AuditEntry {
     detail: fields.text(),
     count: fields.hasMore() ? fields.integer() : 1,
     firstAt: fields.hasMore() ? fields.integer() : at,
+    ...(fields.hasMore() && { person: readPerson(fields) }),
   };
 }

@@ -52,6 +52,7 @@ export class AuditTrail {
       detail: shortened(action.detail),
       count: 1,
       firstAt: sender.at,
+      ...(origin.person !== undefined && { person: origin.person }),
     };
     const repeatKey = repeatKeyOf(entry);
     const earlier = isByToken ? this.#repeatable.get(repeatKey ?? "") : undefined;
@@ -122,12 +123,12 @@ export class AuditTrail {
 }
 
 /** Equal for repeats. Null for changes of tokens and members, which are rare, and whose order matters. */
-function repeatKeyOf({ by, address, action, subject, detail }: AuditEntry): string | null {
+function repeatKeyOf({ by, person, address, action, subject, detail }: AuditEntry): string | null {
   const kind = kindOfAction[action];
   if (kind === "tokens" || kind === "membership") return null;
   // Without a token, only the address tells clients apart.
   const who = by === null || by === anonymousName ? [by, address] : by;
-  return JSON.stringify([who, action, subject, detail]);
+  return JSON.stringify([who, person?.id, action, subject, detail]);
 }
 
 /** The queue that must drop an entry, after `by` has added one. The choice does not depend on the order of the map. */
@@ -152,7 +153,7 @@ function matches(entry: AuditEntry, { kind, by, subject, before = Infinity, isSh
   return (
     entry.sequence < before &&
     (kind === undefined || kindOfAction[entry.action] === kind) &&
-    (by === undefined || entry.by === by) &&
+    (by === undefined || entry.by === by || entry.person?.id === by || entry.person?.name === by) &&
     (subject === undefined || entry.subject.includes(subject) || isAmongMany(subject, entry.subject)) &&
     (isShown?.(entry) ?? true)
   );

@@ -1,6 +1,7 @@
 /**
- * Which changes the audit trail records. Instances are not among them: the history of their service has those. Neither
- * are keys that end with their lease, which are registrations and locks, unless another token deletes them.
+ * Which changes the audit trail records. Instances are among them only if a login changes or removes them: the history
+ * of their service has the rest. Keys that end with their lease, which are registrations and locks, are recorded only if
+ * another token deletes them.
  */
 
 import { anonymousName } from "../../base/lib/anonymous.ts";
@@ -13,9 +14,21 @@ import type { KeyspaceView } from "../keyspace/view.ts";
 import { selectorOf, type Grant } from "../../base/lib/access-token.ts";
 import type { AuditAction } from "../../base/lib/audit.ts";
 import { joinNames } from "../../base/lib/names.ts";
-import type { ChangeHolds, RemoveService, SetOverride, SetSettings, Patch } from "../registry/commands.ts";
+import type {
+  ChangeHolds,
+  Deregister,
+  RemoveService,
+  SetOverride,
+  SetSettings,
+  Patch,
+} from "../registry/commands.ts";
 import { hasLimit } from "../common/quotas.ts";
-import { administrationKinds, administrationLimits, type AdministrationCommand } from "./commands.ts";
+import {
+  administrationKinds,
+  administrationLimits,
+  type AdministrationCommand,
+  type ExpireLogins,
+} from "./commands.ts";
 import type { Action } from "./view.ts";
 
 /** What the choice depends on. */
@@ -128,10 +141,15 @@ function sharedStart(left: string, right: string): string {
 }
 
 /** The commands that are one action each. */
-type ActionCommand = AdministrationCommand | SetSettings | SetOverride | RemoveService | ChangeHolds;
+type ActionCommand =
+  | Exclude<AdministrationCommand, ExpireLogins>
+  | SetSettings
+  | SetOverride
+  | RemoveService
+  | ChangeHolds;
 
 const actionKinds = new Set<string>([
-  ...administrationKinds,
+  ...administrationKinds.filter((kind) => kind !== "expireLogins"),
   "setSettings",
   "setOverride",
   "removeService",
@@ -149,6 +167,21 @@ export function reversalOf(command: Pick<Patch, "namespace" | "service" | "chang
   return direction === undefined ? null : action("link.reverse", command.service, `keys ${direction}`);
 }
 
+/** For a command of a login that has succeeded. */
+export function actionOnInstance(command: Patch | Deregister): Action | null {
+  const subject = joinNames(command.namespace, command.service, command.id);
+  if (command.kind === "deregister")
+    return command.isDisconnect ? null : action("instance.deregister", subject);
+  const { drained, status } = command.changes;
+  const reason = command.reason ?? null;
+  if (drained ?? status === "draining") return action("instance.drain", subject, reason);
+  return action(
+    drained === false || status === "up" ? "instance.undrain" : "instance.change",
+    subject,
+    reason,
+  );
+}
+
 /** For a command that has succeeded. Its words are part of the state. */
 export function actionOf(command: ActionCommand): Action {
   switch (command.kind) {
@@ -163,6 +196,10 @@ export function actionOf(command: ActionCommand): Action {
     }
     case "removeToken":
       return action("token.remove", command.name);
+    case "addLogin":
+      return action("login.begin", command.person.id, lifetimeInWords(command.lifetimeMs));
+    case "endLogins":
+      return action("login.end", command.personId, command.digest === null ? "all logins" : null);
     case "setAnonymous": {
       const { grants, networks } = command;
       if (grants.length === 0) return action("token.remove", anonymousName);

@@ -3,6 +3,7 @@
 import { accessRights, grantKinds, type Grant } from "../../base/lib/access-token.ts";
 import { auditActions } from "../../base/lib/audit.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
+import type { Person } from "../../base/lib/person.ts";
 import { quotaFields, readQuota } from "../common/quotas.ts";
 import type { AdministrationCommand } from "./commands.ts";
 import type { AnonymousGrants } from "./view.ts";
@@ -19,6 +20,12 @@ export function administrationFields(command: AdministrationCommand): readonly u
     }
     case "removeToken":
       return [command.name];
+    case "addLogin":
+      return [command.digest, command.token, ...personFields(command.person), command.lifetimeMs];
+    case "endLogins":
+      return [command.personId, command.digest];
+    case "expireLogins":
+      return [command.until];
     case "setAnonymous":
       return anonymousFields(command);
     case "setQuota":
@@ -53,6 +60,18 @@ export function readAdministration(
       };
     case "removeToken":
       return { kind, name: fields.text() };
+    case "addLogin":
+      return {
+        kind,
+        digest: fields.text(),
+        token: fields.text(),
+        person: readPerson(fields),
+        lifetimeMs: fields.integer(),
+      };
+    case "endLogins":
+      return { kind, personId: fields.text(), digest: fields.textOrNull() };
+    case "expireLogins":
+      return { kind, until: fields.integer() };
     case "setAnonymous":
       return { kind, ...readAnonymous(fields) };
     case "setQuota":
@@ -60,6 +79,14 @@ export function readAdministration(
     case "recordAction":
       return { kind, action: fields.oneOf(auditActions), subject: fields.text(), detail: fields.text() };
   }
+}
+
+export function personFields({ id, name }: Person): readonly unknown[] {
+  return [id, name];
+}
+
+export function readPerson(fields: FieldReader): Person {
+  return { id: fields.text(), name: fields.text() };
 }
 
 export function anonymousFields({ grants, networks, defaultNamespace }: AnonymousGrants): readonly unknown[] {

@@ -1,7 +1,9 @@
-/** The commands on tokens, quotas and the audit trail. */
+/** The commands on tokens, logins, quotas and the audit trail. */
 
 import type { Grant } from "../../base/lib/access-token.ts";
 import type { AuditAction } from "../../base/lib/audit.ts";
+import { loginMsMax } from "../../base/lib/issuer.ts";
+import type { Person } from "../../base/lib/person.ts";
 import type { Failure } from "../common/failure.ts";
 import type { Quota } from "../common/quotas.ts";
 import type { AnonymousGrants } from "./view.ts";
@@ -13,6 +15,13 @@ export const administrationLimits = {
   grantPrefixChars: 512,
   /** Ten years: the longest life of a token that expires, and of its previous secret. */
   tokenMsMax: 315_360_000_000,
+  logins: 20_000,
+  loginsPerToken: 5_000,
+  /** A further login ends the oldest one. All pods of a service account are one person. */
+  loginsPerPerson: 1_000,
+  loginMsMax,
+  personIdChars: 512,
+  personNameChars: 128,
   anonymousNetworks: 100,
   networkChars: 50,
   quotas: 20_000,
@@ -61,6 +70,31 @@ export interface RemoveToken {
   readonly name: string;
 }
 
+/** Gives a stored token one more secret, which expires. */
+export interface AddLogin {
+  readonly kind: "addLogin";
+  readonly digest: string;
+  /** The name of the token. */
+  readonly token: string;
+  readonly person: Person;
+  readonly lifetimeMs: number;
+}
+
+/** Fails with `not_found` if there is no such login. */
+export interface EndLogins {
+  readonly kind: "endLogins";
+  readonly personId: string;
+  /** Null: all logins of the person. */
+  readonly digest: string | null;
+}
+
+/** Removes logins that no longer work anyway. The audit trail does not record it. */
+export interface ExpireLogins {
+  readonly kind: "expireLogins";
+  /** Wall clock, ms since 1970. */
+  readonly until: number;
+}
+
 /** Without grants it removes them, and every request needs a token again. */
 export interface SetAnonymous extends AnonymousGrants {
   readonly kind: "setAnonymous";
@@ -84,6 +118,9 @@ export type AdministrationCommand =
   | RotateToken
   | ChangeToken
   | RemoveToken
+  | AddLogin
+  | EndLogins
+  | ExpireLogins
   | SetAnonymous
   | SetQuota
   | RecordAction;
@@ -93,6 +130,9 @@ export const administrationKinds = [
   "rotateToken",
   "changeToken",
   "removeToken",
+  "addLogin",
+  "endLogins",
+  "expireLogins",
   "setAnonymous",
   "setQuota",
   "recordAction",

@@ -2,6 +2,7 @@
 
 import type { Grant } from "../../base/lib/access-token.ts";
 import type { AuditAction, AuditKind } from "../../base/lib/audit.ts";
+import type { Person } from "../../base/lib/person.ts";
 import type { Origin } from "../common/shared-state.ts";
 
 export interface Secret {
@@ -23,6 +24,26 @@ export interface Token {
   readonly secret: Secret;
   /** The secret before the last rotation. */
   readonly previous: Secret | null;
+}
+
+/** One more secret of a stored token. Never changed. */
+export interface Login extends Secret {
+  /** The name of the token. */
+  readonly token: string;
+  readonly person: Person;
+  /** Wall clock, ms since 1970. */
+  readonly createdAt: number;
+  readonly expiresAt: number;
+}
+
+export interface LoginsView {
+  /** Another object after a login was removed, also after a snapshot was installed. */
+  readonly edition: object;
+  readonly size: number;
+  /** Expired or not. */
+  withDigest(digest: string): Login | null;
+  /** In no order. */
+  all(): readonly Login[];
 }
 
 /** What requests without a token may do. Never changed, only replaced. */
@@ -74,6 +95,7 @@ export interface AuditEntry extends Action, Origin {
 
 export interface AuditQuery {
   readonly kind?: AuditKind | undefined;
+  /** The name of a token, or the id or the name of a person. */
   readonly by?: string | undefined;
   /** A part of the subject. */
   readonly subject?: string | undefined;
@@ -85,6 +107,7 @@ export interface AuditQuery {
 
 export interface AdministrationView {
   readonly tokens: TokensView;
+  readonly logins: LoginsView;
   /** The newest first. */
   audit(query: AuditQuery): readonly AuditEntry[];
 }

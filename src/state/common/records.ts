@@ -22,6 +22,7 @@
  * | `removed/<revision>` | a Consul service that was removed for silence, and may return |
  * | `follow-up/...` | a node or a service whose instances have not all inherited its last change yet |
  * | `token/<name>`, `quota/<scope>/<name>` | a stored token without its secret, and a quota |
+ * | `token-login/<digest>` | a login without its secret |
  * | `tokenless` | the grants of requests without a token |
  * | `trailblock/<n>` | the entries 32n to 32n+31 of the audit trail, as far as they are kept |
  * | `trail/<sequence>` | an entry of the audit trail from before version 8 of the commands |

@@ -4,6 +4,7 @@
  */
 
 import type { FieldReader } from "../../base/lib/message-pack.ts";
+import type { Person } from "../../base/lib/person.ts";
 import { Leases } from "./leases.ts";
 import { ChangedRecords, Recorded } from "./records.ts";
 import { isInForce } from "./versions.ts";
@@ -119,6 +120,8 @@ export interface Origin {
   readonly protocol: string;
   /** The IP address of the client. */
   readonly address: string;
+  /** Set if the client has shown a login. */
+  readonly person?: Person | undefined;
 }
 
 /** The sender of a command. */
@@ -130,5 +133,5 @@ export interface Sender {
   /** The name of the access token, for the history; null without one. */
   readonly by: string | null;
   /** Where the request came from, if the command needs it. */
-  readonly origin?: { readonly address: string } | undefined;
+  readonly origin?: Pick<Origin, "address" | "person"> | undefined;
 }

@@ -142,6 +142,8 @@ export const ruleVersions = {
   silentServicesReturn: 9,
   /** The checks of an agent's node: see `registry/agents.ts`. */
   agents: 9,
+  /** The commands on logins, and the person in envelopes and in the audit trail. */
+  logins: 9,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

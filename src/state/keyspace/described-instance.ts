@@ -74,7 +74,8 @@ export function followRemainingKeys(context: KeyspaceContext, registration: Regi
   const { namespace, service, id } = registration.instance;
   const declared = newest.displaced!;
   // The instance counts for the token that wrote the key, and an `expire` has none.
-  const envelope = { ...context.envelope, by: newest.owner };
+  const { origin } = context.envelope;
+  const envelope = { ...context.envelope, by: newest.owner, origin: origin && { address: origin.address } };
   announce({ ...context, envelope }, newest, { namespace, service, id, declared }, declared);
 }
 

@@ -1,5 +1,6 @@
 /** Applies one entry: its commands in order, with nothing in between, and then the removal of old data. */
 
+import { isReserved } from "../../base/lib/reserved.ts";
 import { beginReaping } from "../registry/apply/dead-machines.ts";
 import { kindNumbers, UnknownCommandError } from "./command-codec.ts";
 import type {
@@ -39,7 +40,13 @@ import { ServiceChange } from "../registry/data/service-change.ts";
 import { applySetSettings } from "../registry/apply/settings.ts";
 import { commandVersion, isInForce } from "../common/versions.ts";
 import { applyAdministration } from "../administration/apply.ts";
-import { actionOf, actionsOnKeys, isAction, reversalOf } from "../administration/audited.ts";
+import {
+  actionOf,
+  actionOnInstance,
+  actionsOnKeys,
+  isAction,
+  reversalOf,
+} from "../administration/audited.ts";
 import { quotaFault } from "../administration/quota-faults.ts";
 import type { AuditEntry, Action } from "../administration/view.ts";
 import { barriersBetween } from "./barrier.ts";
@@ -145,9 +152,20 @@ function withAudit<Result extends CommandResult>(context: EntryContext, apply: (
   const eventsBefore = events.length;
   const result = apply();
   if (origin === undefined || !result.ok) return result;
-  for (const action of actionsOf(context, events.slice(eventsBefore)))
+  const ofPerson = origin.person === undefined ? [] : actionsOnInstances(envelope.command, result);
+  for (const action of [...ofPerson, ...actionsOf(context, events.slice(eventsBefore))])
     audited.push(machine.auditTrail.add(envelope, origin, action));
   return result;
+}
+
+function actionsOnInstances(command: Command, result: CommandResult): readonly Action[] {
+  if (!result.ok) return [];
+  if (command.kind === "batch" && result.kind === "batch")
+    return command.operations.flatMap((operation, i) => actionsOnInstances(operation, result.results[i]!));
+  if (command.kind !== "patch" && command.kind !== "deregister") return [];
+  // The records of links and nodes are instances too, but no operator knows them as such.
+  const action = isReserved(command.namespace) ? null : actionOnInstance(command);
+  return action === null ? [] : [action];
 }
 
 function actionsOf(
@@ -205,13 +223,22 @@ function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrite
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "addLogin":
+    case "endLogins":
+    case "expireLogins":
     case "setAnonymous":
     case "setQuota":
     case "recordAction": {
       const { machine, state, envelope } = context;
       const { commandVersion } = state.counters;
       const result = applyAdministration(
-        { tokens: machine.tokens, quotas: state.quotas, at: envelope.at, commandVersion },
+        {
+          tokens: machine.tokens,
+          logins: machine.logins,
+          quotas: state.quotas,
+          at: envelope.at,
+          commandVersion,
+        },
         command,
       );
       if (result.ok && command.kind === "removeToken")

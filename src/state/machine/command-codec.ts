@@ -45,8 +45,14 @@ import {
 import { readTrouble } from "../registry/data/holds.ts";
 import { instanceStatuses, type ServiceSettings } from "../registry/model.ts";
 import { failure, type Failure } from "../common/failure.ts";
+import type { Origin } from "../common/shared-state.ts";
 import { commandVersion, isInForce } from "../common/versions.ts";
-import { administrationFields, readAdministration } from "../administration/codec.ts";
+import {
+  administrationFields,
+  personFields,
+  readAdministration,
+  readPerson,
+} from "../administration/codec.ts";
 import { administrationKinds } from "../administration/commands.ts";
 
 /**
@@ -91,6 +97,9 @@ export const kindNumbers = {
   setQuota: 34,
   recordAction: 35,
   setAnonymous: 36,
+  addLogin: 37,
+  endLogins: 38,
+  expireLogins: 39,
 } as const satisfies Record<CommandKind, number>;
 
 /** The result is a copy, because log entries live long and the encoder's buffer holds much else. */
@@ -160,7 +169,9 @@ function readEnvelopes(fields: FieldReader): Envelope[] {
 function envelopeFields(envelope: Envelope): unknown[] {
   const { command, member, at, idempotencyKey, by, origin } = envelope;
   const fields = [member, at, idempotencyKey, by, commandToArray(command)];
-  return origin === undefined ? fields : [...fields, origin.protocol, origin.address];
+  if (origin === undefined) return fields;
+  const { protocol, address, person } = origin;
+  return [...fields, protocol, address, ...(person === undefined ? [] : personFields(person))];
 }
 
 function readEnvelope(fields: FieldReader): Envelope {
@@ -170,7 +181,15 @@ function readEnvelope(fields: FieldReader): Envelope {
     idempotencyKey: fields.textOrNull(),
     by: fields.textOrNull(),
     command: fields.nested("command", readCommand),
-    ...(fields.hasMore() && { origin: { protocol: fields.text(), address: fields.text() } }),
+    ...(fields.hasMore() && { origin: readOrigin(fields) }),
+  };
+}
+
+function readOrigin(fields: FieldReader): Origin {
+  return {
+    protocol: fields.text(),
+    address: fields.text(),
+    ...(fields.hasMore() && { person: readPerson(fields) }),
   };
 }
 
@@ -261,6 +280,9 @@ function commandFields(command: Command): readonly unknown[] {
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "addLogin":
+    case "endLogins":
+    case "expireLogins":
     case "setAnonymous":
     case "setQuota":
     case "recordAction":

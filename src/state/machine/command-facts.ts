@@ -37,6 +37,9 @@ const names: Readonly<Record<Command["kind"], string>> = {
   rotateToken: "rotation of the token",
   changeToken: "change of the token",
   removeToken: "removal of the token",
+  addLogin: "login",
+  endLogins: "end of the login",
+  expireLogins: "expiry of logins",
   setAnonymous: "change of the anonymous grants",
   setQuota: "change of the quota",
   recordAction: "entry of the audit trail",
@@ -60,6 +63,7 @@ export function hasPriority({ kind }: Command): boolean {
     kind === "changeHolds" ||
     kind === "deregister" ||
     kind === "removeToken" ||
+    kind === "endLogins" ||
     kind === "setAnonymous" ||
     kind === "renewLease" ||
     kind === "revokeLease"
@@ -124,6 +128,8 @@ export function originFor(
   registry: Pick<MachineView, "key" | "lease" | "commandVersion" | "hasDeadInstanceAt">,
 ): Origin | undefined {
   if (origin === undefined || !isInForce("administration", registry)) return undefined;
+  // Histories name the person too.
+  if (origin.person !== undefined) return origin;
   // `dead-machines.ts` asks whether the registration comes from the machine of the dead instance.
   const isArrival =
     command.kind === "register" &&

@@ -36,6 +36,7 @@ import { commandVersion } from "../common/versions.ts";
 import { AuditBlock, SingleAuditEntry } from "../administration/audit-records.ts";
 import { TokenRecord, AnonymousRecord } from "../administration/tokens.ts";
 import { QuotaRecord, readQuota } from "../common/quotas.ts";
+import { LoginRecord } from "../administration/logins.ts";
 import { Barrier } from "./barrier.ts";
 
 /**
@@ -164,6 +165,11 @@ class Loading {
         const token = decode(value, key, (fields) => TokenRecord.read(fields));
         state.tokens.load(token);
         return token;
+      }
+      case "token-login": {
+        const login = decode(value, key, (fields) => LoginRecord.read(fields));
+        state.logins.load(login);
+        return login;
       }
       case "tokenless": {
         const anonymous = new AnonymousRecord(decode(value, key, readAnonymous));

@@ -57,7 +57,11 @@ export class Machine implements MachineView {
   constructor(state: MachineState = new MachineState()) {
     this.#state = state;
     this.expiry = new ExpiryView({ state: state.registry, keyspace: state.keyspace });
-    this.administration = { tokens: state.tokens, audit: (query) => state.auditTrail.select(query) };
+    this.administration = {
+      tokens: state.tokens,
+      logins: state.logins,
+      audit: (query) => state.auditTrail.select(query),
+    };
   }
 
   /** Throws when the records do not make a registry: a bug, or a newer release's records. */

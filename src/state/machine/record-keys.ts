@@ -29,6 +29,7 @@ export const recordKinds = [
   "registration",
   "removed",
   "service",
+  "token-login",
   "token",
   "tokenless",
   "trail",

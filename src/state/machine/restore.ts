@@ -7,6 +7,7 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import { hasExpired } from "../administration/view.ts";
 import { isInForce } from "../common/versions.ts";
 import { listClockKey, perTermMs, putListClock, readListClock } from "../keyspace/list-clock-key.ts";
+import type { Envelope } from "./commands.ts";
 import type { Machine } from "./machine.ts";
 
 /** Where a state comes from, and when it is restored. Times are on the wall clock, ms since 1970. */
@@ -32,7 +33,11 @@ export function continueAfterRestore(machine: Machine, { term, savedAtMs, nowMs 
   const detail = `the state was ${timeInWords(Math.max(0, nowMs - savedAtMs))} old`;
   const action = { kind: "recordAction", action: "cluster.restore", subject: "cluster", detail } as const;
   const audited = { ...envelope, command: action, origin: { protocol: "member", address: "" } };
-  const envelopes = isInForce("auditByToken", machine) ? [envelope, audited] : [envelope];
+  const envelopes: Envelope[] = [envelope];
+  if (isInForce("auditByToken", machine)) envelopes.push(audited);
+  // An administrator may have ended any of them since.
+  if (isInForce("logins", machine))
+    envelopes.push({ ...envelope, command: { kind: "expireLogins", until: Number.MAX_SAFE_INTEGER } });
   machine.apply({ version: machine.commandVersion, envelopes }, machine.clusterTime);
   machine.leapAhead(nowMs * revisionsPerMs);
 }

@@ -78,6 +78,9 @@ function successFields(result: Success): readonly unknown[] {
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "addLogin":
+    case "endLogins":
+    case "expireLogins":
     case "setAnonymous":
     case "setQuota":
     case "recordAction":
@@ -155,6 +158,9 @@ function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "addLogin":
+    case "endLogins":
+    case "expireLogins":
     case "setAnonymous":
     case "setQuota":
     case "recordAction":

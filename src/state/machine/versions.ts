@@ -3,7 +3,7 @@
 import { hasAgentReach } from "../registry/agents.ts";
 import type { Grant } from "../../base/lib/access-token.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
-import type { AuditAction } from "../../base/lib/audit.ts";
+import { kindOfAction, type AuditAction } from "../../base/lib/audit.ts";
 import type { Command, CommandKind } from "./commands.ts";
 import { withoutProbeDetails, type DeclaredCheck } from "../registry/checks.ts";
 import type { Patch } from "../registry/commands.ts";
@@ -95,12 +95,16 @@ const needs: { readonly [Kind in CommandKind]: Needs<Extract<Command, { kind: Ki
   rotateToken: { administration: always },
   changeToken: ofGrants,
   removeToken: { administration: always },
+  addLogin: { logins: always },
+  endLogins: { logins: always },
+  expireLogins: { logins: always },
   setAnonymous: { ...ofGrants, anonymousGrants: always },
   setQuota: { administration: always, anonymousGrants: ({ name }) => name === anonymousName },
   recordAction: {
     administration: always,
     auditByToken: ({ action }) => actionsSince8.includes(action),
     holds: ({ action }) => action === "holds.change",
+    logins: ({ action }) => ["logins", "instances"].includes(kindOfAction[action]),
   },
 };
 

@@ -1,4 +1,4 @@
-/** Random commands on few tokens and quotas, for the properties of the whole state machine. */
+/** Random commands on few tokens, logins and quotas, for the properties of the whole state machine. */
 
 import fc from "fast-check";
 import { auditActions } from "../../../src/base/lib/audit.ts";
@@ -15,6 +15,10 @@ const grants = fc.array(
   }),
   { maxLength: 3 },
 );
+
+const personId = fc.constantFrom("corp:1", "corp:2");
+
+export const person = fc.record({ id: personId, name: fc.constantFrom("ä@example.com", "corp:1") });
 
 export const administration = {
   addToken: fc.record({
@@ -33,6 +37,15 @@ export const administration = {
     endsPrevious: fc.boolean(),
   }),
   removeToken: fc.record({ kind: fc.constant("removeToken" as const), name }),
+  addLogin: fc.record({
+    kind: fc.constant("addLogin" as const),
+    digest,
+    token: name,
+    person,
+    lifetimeMs: ms,
+  }),
+  endLogins: fc.record({ kind: fc.constant("endLogins" as const), personId, digest: fc.option(digest) }),
+  expireLogins: fc.record({ kind: fc.constant("expireLogins" as const), until: fc.nat(3_000) }),
   setAnonymous: fc.record({
     kind: fc.constant("setAnonymous" as const),
     grants,

@@ -27,7 +27,7 @@ import {
   type Declaration,
   type InstanceKey,
 } from "../../../src/state/registry/model.ts";
-import { administration } from "../administration/random-commands.ts";
+import { administration, person } from "../administration/random-commands.ts";
 
 const keyInService: fc.Arbitrary<InstanceKey> = fc.record({
   namespace: fc.constantFrom("default", "default", "default", "default", "blue"),
@@ -311,6 +311,9 @@ const weights: Record<CommandKind, number> = {
   rotateToken: 1,
   changeToken: 1,
   removeToken: 1,
+  addLogin: 1,
+  endLogins: 1,
+  expireLogins: 1,
   setAnonymous: 1,
   setQuota: 1,
   recordAction: 1,
@@ -342,7 +345,10 @@ export const entry: fc.Arbitrary<RandomEntry> = fc.record({
         at: fc.nat(1_000),
         idempotencyKey: rarely(fc.constantFrom("k1", "k2")),
         by: maybe(fc.constantFrom("somebody", "another")),
-        origin: fc.constant({ protocol: "native", address: "10.0.0.9" }),
+        origin: fc.record(
+          { protocol: fc.constant("native"), address: fc.constant("10.0.0.9"), person },
+          { requiredKeys: ["protocol", "address"] },
+        ),
       },
       { requiredKeys: ["command", "member", "at", "idempotencyKey", "by"] },
     ),

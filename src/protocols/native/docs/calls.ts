@@ -112,9 +112,12 @@ function bodyFields({ requestBody }: Operation, schemas: Schemas): readonly Row[
   ]);
 }
 
-function accessInWords({ right, priority }: Policy): string {
+function accessInWords({ right, priority, tokenless }: Policy): string {
   const needed = right === "any" ? "a valid token" : `the right \`${right}\``;
-  const token = right === "open" ? "Needs no token." : `If tokens are configured, needs ${needed}.`;
+  const token =
+    right === "open" || tokenless !== undefined
+      ? "Needs no token."
+      : `If tokens are configured, needs ${needed}.`;
   return `${token} Priority under overload: ${priority}.`;
 }
 

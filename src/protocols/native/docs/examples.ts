@@ -35,6 +35,7 @@ export const exampleNames: Readonly<Record<string, string>> = {
   scope: "token",
   code: "superseded",
   file: "index.js",
+  person: "company:4711",
 };
 
 const declared = {
@@ -56,6 +57,12 @@ const instance = {
   revision: 42,
   registeredAt: "2026-11-20T09:00:00.000Z",
 };
+const login = {
+  person: { id: "company:4711", name: "on-call@example.com" },
+  token: "shop",
+  expiresAt: "2026-11-20T17:00:00.000Z",
+};
+const signIn = { issuer: "company", redirectUrl: "http://127.0.0.1:7401/" };
 const single = { ...instance, expiresInMs: 29_980 };
 const key = { service: "web", id: "web-1" };
 const settings = {
@@ -245,6 +252,24 @@ export const examples: Readonly<Record<string, Example>> = {
     response: { ...token, previousExpiresAt: "2026-11-20T10:00:00.000Z", token: secret },
   },
   removeToken: { headers: asAdmin, response: { name: "shop" } },
+  logIn: { body: { jwt: "JWT" }, response: { secret: "rollcall_login_SECRET", ...login, tokens: ["shop"] } },
+  logOut: {
+    headers: { Authorization: "Bearer rollcall_login_SECRET" },
+    response: { person: login.person.id },
+  },
+  listSignInIssuers: { response: { issuers: ["company"] } },
+  beginSignIn: {
+    body: signIn,
+    response: {
+      url: "https://login.example.com/auth?client_id=rollcall&state=STATE",
+      pending: { ...signIn, state: "STATE", nonce: "NONCE", verifier: "VERIFIER" },
+    },
+  },
+  listLogins: {
+    headers: asAdmin,
+    response: { logins: [{ ...login, createdAt: "2026-11-20T09:00:00.000Z" }] },
+  },
+  endLogins: { headers: asAdmin, response: { person: login.person.id } },
   getHolds: { response: { mode: "on", holds: [] } },
   endHolds: { response: { mode: "on", holds: [] } },
   turnHoldsOff: { response: { mode: "off", holds: [] } },

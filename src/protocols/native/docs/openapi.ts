@@ -97,7 +97,9 @@ function operation(
     tags: [tagOf(endpoint)],
     summary: endpoint.summary,
     "x-rollcall-policy": endpoint.policy,
-    ...(endpoint.policy.right === "open" ? {} : { security: [{ bearer: [] }] }),
+    ...(endpoint.policy.right === "open" || endpoint.policy.tokenless !== undefined
+      ? {}
+      : { security: [{ bearer: [] }] }),
     parameters: [
       ...pathParameters(endpoint, path, components),
       ...queryParameters(endpoint, components),

@@ -20,6 +20,10 @@ export const whoAmI: Endpoint = read({
       namespace: rights.onlyNamespace,
       servicePrefix: token?.servicePrefix ?? null,
       grants: grantsJson(rights.grants),
+      login: token?.login && {
+        person: token.login.person,
+        expiresAt: new Date(token.login.expiresAt).toISOString(),
+      },
     }),
 });
 

@@ -16,7 +16,7 @@ export const listAudit: Endpoint = read({
     "Who changed keys, configurations, tokens, settings and membership. The newest entry comes first. Without `read` on `audit` or `operate` on the cluster, a token gets the entries about what it may change.",
   query: {
     kind: oneOf(auditKinds).optional().describe("Only entries of this kind."),
-    by: text(128).optional().describe("Only entries of this token."),
+    by: text(512).optional().describe("Only entries of this token, or of the person with this id or name."),
     subject: text(512).optional().describe("Only entries whose subject contains this text."),
     limit: integerParameter(1, 1_000).default(100).describe("The most entries in a page."),
     cursor: pageParameters.cursor,

@@ -11,21 +11,25 @@ export type ResponseHeaders = Readonly<Record<string, string>>;
 
 /** `Json`: the type of a JSON body. It exists only for the compiler, which compares it with the endpoint's schemas. */
 export type HttpResponse<Json = unknown> =
-  | {
-      readonly kind: "whole";
-      readonly status: number;
-      readonly headers: ResponseHeaders;
-      /** Null: no body. */
-      readonly content: Content | null;
-      readonly json?: Json;
-    }
+  | WholeResponse<Json>
   /** Takes over the connection once the headers have been sent. */
   | {
       readonly kind: "stream";
       readonly mediaType: string;
       readonly headers: ResponseHeaders;
       readonly open: (response: ServerResponse) => void;
-    };
+    }
+  /** Express has sent it (express.ts). */
+  | { readonly kind: "sent" };
+
+export interface WholeResponse<Json = unknown> {
+  readonly kind: "whole";
+  readonly status: number;
+  readonly headers: ResponseHeaders;
+  /** Null: no body. */
+  readonly content: Content | null;
+  readonly json?: Json;
+}
 
 /** Proxies must not hold a stream back. Its connection ends with it, so that the client can reach another member next. */
 export const streamHeaders = {
@@ -50,12 +54,12 @@ export function json<Json>(
   status: number,
   body: NoInfer<Json>,
   headers: ResponseHeaders = {},
-): HttpResponse<Json> {
+): WholeResponse<Json> {
   const content = { mediaType: "application/json", body: JSON.stringify(body) };
   return { kind: "whole", status, headers, content };
 }
 
-export function text(status: number, body: string, mediaType = "text/plain; charset=utf-8"): HttpResponse {
+export function text(status: number, body: string, mediaType = "text/plain; charset=utf-8"): WholeResponse {
   return { kind: "whole", status, headers: {}, content: { mediaType, body } };
 }
 
@@ -68,6 +72,7 @@ const takenWithinMs = 60_000;
 const smallResponseBytes = 64 * 1024;
 
 export function respond(server: ServerState, exchange: Exchange, result: HttpResponse): void {
+  if (result.kind === "sent") return;
   if (result.kind === "whole")
     return respondWhole(server, exchange, result.status, result.headers, result.content);
   const { request, response } = exchange;
@@ -121,7 +126,7 @@ function sendChunks(response: ServerResponse, chunks: readonly Uint8Array[], fro
   else response.once("drain", next);
 }
 
-function disconnectUnlessTaken(response: ServerResponse): void {
+export function disconnectUnlessTaken(response: ServerResponse): void {
   const timer = setTimeout(() => response.destroy(), takenWithinMs);
   timer.unref();
   response.once("close", () => clearTimeout(timer));

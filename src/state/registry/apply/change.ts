@@ -3,6 +3,7 @@
  * and one line of history.
  */
 
+import { authorInWords } from "../../../base/lib/person.ts";
 import { failure, type Failure } from "../../common/failure.ts";
 import type { Sender } from "../../common/shared-state.ts";
 import type { DeleteReason, ServiceEvent } from "../commands.ts";
@@ -236,7 +237,7 @@ function announce(
     id: instance?.id ?? null,
     incarnation: instance?.incarnation ?? null,
     reason,
-    by: envelope.by,
+    by: authorInWords(envelope.by, envelope.origin?.person),
     member: envelope.member,
     // People read wall clocks. This is the clock of the member that brought the command, minus the cluster time since
     // then.

@@ -1,0 +1,162 @@
+/** Exchanges a JWT of a configured issuer, or the code of a sign-in, for a login. */
+
+import { hash, randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import type { Json } from "../../api/types.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import type { IssuerSettings } from "../../base/lib/issuer.ts";
+import { loginPrefix } from "../../base/lib/person.ts";
+import type { Caller, Core, WriteLimits } from "../contract.ts";
+import { RefusalLog } from "../refusals.ts";
+import type * as Libraries from "./libraries.ts";
+import { matchingRules, personIn, type Claims } from "./rules.ts";
+import type { SignInResult } from "./sign-in.ts";
+
+/** Each holds a slot and perhaps a connection, and a slow issuer must not take those of other requests. */
+const waitingMax = 64;
+
+export type LoginRequest = ({ readonly jwt: string } | { readonly signIn: SignInResult }) & {
+  /** For a person whom several rules admit. Default: the token of the first. */
+  readonly token?: string | undefined;
+};
+
+type Issuer = Libraries.Issuer;
+
+interface Loaded {
+  readonly libraries: typeof Libraries;
+  readonly issuers: readonly Issuer[];
+}
+
+export class LoginExchange {
+  readonly #core: Core;
+  readonly #refusals: RefusalLog;
+  /** How many requests wait for each issuer. */
+  readonly #waiting = new WeakMap<Issuer, number>();
+  #settings: readonly IssuerSettings[] = [];
+  /** Null without issuers, or if the libraries cannot be loaded. */
+  #loaded: Promise<Loaded | null> = Promise.resolve(null);
+
+  constructor(core: Core) {
+    this.#core = core;
+    this.#refusals = new RefusalLog(core.logger);
+  }
+
+  /** They count from the next login on. Each new one is tried at once, so that the log shows a mistake. */
+  setIssuers(settings: readonly IssuerSettings[]): void {
+    this.#settings = settings;
+    this.#loaded = this.#loaded
+      .then((before) => (settings.length === 0 ? null : this.#load(settings, before?.issuers ?? [])))
+      .catch((error: unknown) => {
+        this.#core.logger.error({ err: error }, "logins do not work: restart this member");
+        return null;
+      });
+  }
+
+  /** The issuers at which people can sign in with a browser. */
+  get signInNames(): readonly string[] {
+    return this.#settings.flatMap(({ name, signIn }) => (signIn === null ? [] : name));
+  }
+
+  beginSignIn(caller: Caller, name: string, redirectUrl: string): Promise<Json<"signIn">> {
+    return this.#logged(caller, ({ libraries, issuers }) => {
+      const issuer = signInIssuer(issuers, name);
+      return this.#waitFor(issuer, () => libraries.beginSignIn(issuer, redirectUrl));
+    });
+  }
+
+  logIn(caller: Caller, request: LoginRequest, limits?: WriteLimits): Promise<Json<"newLogin">> {
+    return this.#logged(caller, async (loaded) => {
+      const [issuer, claims] = await this.#verify(loaded, request);
+      const person = personIn(claims, issuer);
+      const rules = matchingRules(claims, issuer, person);
+      const tokens = rules.map(({ token }) => token);
+      const rule = rules.find(({ token }) => token === (request.token ?? token));
+      if (rule === undefined)
+        throw new RollcallError(
+          "forbidden",
+          `${person.id} may not log in as "${request.token}", only as ${tokens.join(", ")}.`,
+        );
+      const { token, lifetimeMs } = rule;
+      const secret = loginPrefix + randomBytes(24).toString("base64url");
+      const digest = hash("sha256", secret);
+      await caller.logIn({ kind: "addLogin", digest, token, person, lifetimeMs }, limits);
+      const login = this.#core.own.view.administration.logins.withDigest(digest);
+      if (login === null) throw new RollcallError("conflict", "The login has been ended meanwhile.");
+      return { secret, token, tokens, person, expiresAt: new Date(login.expiresAt).toISOString() };
+    });
+  }
+
+  async #verify(
+    { libraries, issuers }: Loaded,
+    request: LoginRequest,
+  ): Promise<readonly [IssuerSettings, Claims]> {
+    const issuer =
+      "jwt" in request
+        ? libraries.issuerOf(request.jwt, issuers)
+        : signInIssuer(issuers, request.signIn.issuer);
+    const claims = await this.#waitFor(issuer, async () =>
+      issuer.verify("jwt" in request ? request.jwt : await libraries.finishSignIn(issuer, request.signIn)),
+    );
+    return [issuer.settings, claims];
+  }
+
+  async #waitFor<Result>(issuer: Issuer, ask: () => Promise<Result>): Promise<Result> {
+    const waiting = this.#waiting.get(issuer) ?? 0;
+    if (waiting >= waitingMax)
+      throw new RollcallError(
+        "overloaded",
+        `${waitingMax} logins wait for the issuer "${issuer.settings.name}" already. Try again later.`,
+      );
+    this.#waiting.set(issuer, waiting + 1);
+    try {
+      return await ask();
+    } finally {
+      this.#waiting.set(issuer, this.#waiting.get(issuer)! - 1);
+    }
+  }
+
+  /** Logs a refusal. No message holds a JWT, a code or a secret. */
+  async #logged<Result>(caller: Caller, work: (loaded: Loaded) => Promise<Result>): Promise<Result> {
+    try {
+      const loaded = await this.#loaded;
+      if (loaded !== null) return await work(loaded);
+      throw this.#settings.length === 0
+        ? new RollcallError(
+            "not_found",
+            "This member knows no issuer. Add one to `issuers` in its token file.",
+          )
+        : new RollcallError(
+            "unavailable",
+            "This member could not load its code for logins. Ask another member.",
+          );
+    } catch (error) {
+      if (error instanceof RollcallError) this.#refusals.add(caller.request, null, error.code, error.message);
+      throw error;
+    }
+  }
+
+  /** An unchanged issuer keeps the keys that it has fetched. */
+  async #load(all: readonly IssuerSettings[], before: readonly Issuer[]): Promise<Loaded> {
+    const libraries = await import("./libraries.ts");
+    const issuers = all.map(
+      (settings) =>
+        before.find((known) => isDeepStrictEqual(known.settings, settings)) ?? new libraries.Issuer(settings),
+    );
+    const { logger } = this.#core;
+    for (const issuer of issuers.filter((one) => !before.includes(one))) {
+      const { name } = issuer.settings;
+      issuer.check().then(
+        () => logger.info({ issuer: name }, "issuer's keys loaded"),
+        (error: Error) => logger.warn({ issuer: name, reason: error.message }, "issuer cannot be used"),
+      );
+    }
+    return { libraries, issuers };
+  }
+}
+
+function signInIssuer(issuers: readonly Issuer[], name: string): Issuer {
+  const found = issuers.find(({ settings }) => settings.name === name && settings.signIn !== null);
+  if (found === undefined)
+    throw new RollcallError("not_found", `No issuer "${name}" has \`signIn\` in this member's token file.`);
+  return found;
+}

@@ -1,0 +1,106 @@
+/** Everything that a member reads for an issuer: its HTTP responses, and the files that its settings name. */
+
+import { readFile } from "node:fs/promises";
+import { request as httpRequest, type IncomingMessage, type RequestOptions } from "node:http";
+import { request as httpsRequest } from "node:https";
+import type { LookupFunction } from "node:net";
+import { decodeText } from "../../base/lib/decode-text.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { isSafeIssuerUrl, type IssuerSettings } from "../../base/lib/issuer.ts";
+import { hostLookups } from "../../base/net/host-lookups.ts";
+import { readBody } from "../../base/net/read-body.ts";
+
+export const issuerLimits = { timeoutMs: 5_000, responseBytesMax: 1024 * 1024 } as const;
+
+/** Read at each use, because Kubernetes replaces such files while a pod runs. */
+export async function textOfFile(path: string): Promise<string> {
+  return decodeText(await readFile(path)).trim();
+}
+
+interface IssuerRequest {
+  readonly method: string;
+  readonly headers: Headers | Record<string, string>;
+  readonly body?: unknown;
+}
+
+/**
+ * `fetch` for the two libraries. Node's own has no option for a CA, and no bound on the size of a response. It follows
+ * no redirect.
+ */
+export async function askIssuer(
+  { caFile }: IssuerSettings,
+  url: string,
+  { method, headers, body }: IssuerRequest,
+): Promise<Response> {
+  if (!isSafeIssuerUrl(url)) throw new Error(`${url} does not use TLS`);
+  const options = {
+    method,
+    headers: Object.fromEntries(new Headers(headers)),
+    lookup,
+    signal: AbortSignal.timeout(issuerLimits.timeoutMs),
+    ...(caFile !== null && { ca: await textOfFile(caFile) }),
+  };
+  try {
+    const response = await send(url, options, body instanceof URLSearchParams ? body.toString() : undefined);
+    const {
+      statusCode: status = 0,
+      headers: { "content-type": type = "" },
+    } = response;
+    const bytes = await bodyOf(response);
+    // These two carry the errors of OAuth (RFC 6749, 5.2).
+    if (status !== 200 && !(method === "POST" && [400, 401].includes(status)))
+      throw new Error(`status ${status}`);
+    return new Response(bytes.toString(), { status, headers: { "content-type": type } });
+  } catch (error) {
+    const { message, code } = error as NodeJS.ErrnoException;
+    const why = options.signal.aborted
+      ? `no response in ${issuerLimits.timeoutMs / 1_000} s`
+      : message || code;
+    // Without a cause, because `issuerUnavailable` reports the innermost message.
+    throw new Error(`${url}: ${why}`);
+  }
+}
+
+function send(url: string, options: RequestOptions, body: string | undefined): Promise<IncomingMessage> {
+  const request = new URL(url).protocol === "https:" ? httpsRequest : httpRequest;
+  // A kept connection may close just as it is used, and a code cannot be sent twice.
+  return new Promise((resolve, reject) =>
+    request(url, { ...options, agent: false }, resolve)
+      .on("error", reject)
+      .end(body),
+  );
+}
+
+function bodyOf(response: IncomingMessage): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    readBody(response, { bytesMax: issuerLimits.responseBytesMax, timeoutMs: null }, (failure, body) => {
+      if (failure === null) return resolve(body);
+      response.destroy();
+      reject(new Error(failure === "tooLarge" ? "the response is too large" : "the response is incomplete"));
+    });
+  });
+}
+
+/** A DNS server that hangs must not take the threads that look up the other members. */
+const lookup: LookupFunction = (host, { all }, done) => {
+  hostLookups.addressesOf(host).then(
+    (found) => (all === true ? done(null, [...found]) : done(null, found[0]!.address, found[0]!.family)),
+    (error: NodeJS.ErrnoException) => done(error, ""),
+  );
+};
+
+/** For every failure that is not the client's fault. */
+export function issuerUnavailable({ name }: IssuerSettings, error: unknown): RollcallError {
+  if (error instanceof RollcallError) return error;
+  return new RollcallError(
+    "unavailable",
+    `This member cannot use the issuer "${name}" now: ${reasonOf(error)}. Tokens and existing logins still work.`,
+  );
+}
+
+/** The libraries wrap errors. The message of a SyntaxError quotes the response, which may hold a secret. */
+export function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return "an unknown error";
+  if (error instanceof SyntaxError) return "it sent something that is not JSON";
+  return error.cause instanceof Error ? reasonOf(error.cause) : error.message;
+}

@@ -1,0 +1,113 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import type { Json } from "../../../src/api/types.ts";
+import type { Reply } from "../../protocols/native/harness.ts";
+import { TestIssuer } from "../../support/issuer.ts";
+import { withIssuer, type WithIssuer } from "./harness.ts";
+
+const redirectUrl = "http://127.0.0.1:50000/callback";
+
+type Result = Json<"signIn">["pending"] & { readonly response: string };
+
+function begin({ ask }: WithIssuer, changes: object = {}): Promise<Reply> {
+  return ask("POST", "/v1/sign-in", { body: { issuer: "corp", redirectUrl, ...changes } });
+}
+
+async function signIn(world: WithIssuer, name?: string): Promise<Result> {
+  const { url, pending } = (await begin(world)).json as Json<"signIn">;
+  return { ...pending, response: (await world.issuer.signIn(url, name)).search };
+}
+
+function finish({ ask }: WithIssuer, result: Result): Promise<Reply> {
+  return ask("POST", "/v1/login", { body: { signIn: result } });
+}
+
+test("one member begins a sign-in, and another one finishes it", async () => {
+  const first = await withIssuer();
+  const second = await withIssuer(first.issuer);
+  expect((await first.get("/v1/sign-in")).json).toEqual({ issuers: ["corp"] });
+  const { status, json } = await finish(second, await signIn(first));
+  expect(status).toBe(201);
+  expect(json).toMatchObject({ token: "shop", person: { id: "corp:ada", name: "ada@example.com" } });
+  expect(await second.works(json.secret)).toBe(true);
+});
+
+test.each([
+  ["state", 'unexpected "state"'],
+  ["nonce", '"nonce"'],
+  ["verifier", "invalid_grant"],
+])("a wrong %s is refused", async (field, says) => {
+  const world = await withIssuer();
+  const { status, json } = await finish(world, { ...(await signIn(world)), [field]: "x".repeat(43) });
+  expect([status, json.detail]).toEqual([401, expect.stringContaining(says)]);
+  expect(world.member.registry.administration.logins.all()).toEqual([]);
+});
+
+test.each(["state", "nonce", "verifier"])("an empty %s does not turn its check off", async (field) => {
+  const world = await withIssuer();
+  expect((await finish(world, { ...(await signIn(world)), [field]: "" })).status).toBe(401);
+});
+
+test("a code works once, and no log line has a secret of the sign-in", async () => {
+  const world = await withIssuer();
+  const result = await signIn(world);
+  const { secret } = (await finish(world, result)).json;
+  const again = await finish(world, result);
+  expect([again.status, again.json.detail]).toEqual([401, expect.stringContaining("invalid_grant")]);
+  const log = JSON.stringify(world.logged);
+  expect(log).toContain("invalid_grant");
+  const code = new URLSearchParams(result.response).get("code")!;
+  for (const one of [secret, code, result.verifier, result.nonce, result.state])
+    expect(log).not.toContain(one);
+});
+
+test("a person whom no rule admits gets no login", async () => {
+  const world = await withIssuer();
+  const { status, json } = await finish(world, await signIn(world, "stranger"));
+  expect([status, json.detail]).toEqual([403, expect.stringContaining('the claim "groups" does not match')]);
+});
+
+test("the browser is sent back only to a configured console, or to the command line", async () => {
+  const world = await withIssuer(await TestIssuer.start({ consoleUrls: ["https://registry.example.com/"] }));
+  const statusFor = async (url: string): Promise<number> => (await begin(world, { redirectUrl: url })).status;
+  expect(await statusFor("https://registry.example.com/")).toBe(200);
+  for (const url of [
+    "https://registry.example.com.other.example/",
+    "https://registry.example.com/other",
+    "http://127.0.0.1:1@other.example/callback",
+    "http://127.0.0.1:99999/callback",
+  ])
+    expect(await statusFor(url), url).toBe(400);
+});
+
+test("an issuer without signIn has no button, and takes no code", async () => {
+  const world = await withIssuer();
+  const result = await signIn(world);
+  world.configure(world.issuer.entry({ signIn: undefined }));
+  expect((await world.get("/v1/sign-in")).json).toEqual({ issuers: [] });
+  expect((await begin(world)).status).toBe(404);
+  expect((await finish(world, result)).status).toBe(404);
+});
+
+test("a confidential client shows its secret to the issuer", async ({ onTestFinished }) => {
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-sign-in-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const [clientSecret, clientSecretFile] = ["s3cret+/= %", join(folder, "secret")];
+  const world = await withIssuer(await TestIssuer.start({ clientSecret }));
+  world.configure(world.issuer.entry({ signIn: { clientSecretFile } }));
+  writeFileSync(clientSecretFile, "outdated\n");
+  expect((await finish(world, await signIn(world))).json.detail).toContain("invalid_client");
+  writeFileSync(clientSecretFile, `${clientSecret}\r\n`);
+  expect((await finish(world, await signIn(world))).status).toBe(201);
+  expect(JSON.stringify(world.logged)).not.toMatch(/s3cret|outdated/);
+});
+
+test("an issuer that fails after the person has signed in makes the login unavailable, not wrong", async () => {
+  const world = await withIssuer();
+  const result = await signIn(world);
+  world.issuer.override = (_request, response) => void response.writeHead(502).end();
+  const { status, json } = await finish(world, result);
+  expect([status, json.detail]).toEqual([503, expect.stringContaining("/token: status 502")]);
+});
