@@ -8,6 +8,7 @@ import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import type { GlobalOptions } from "./global-options.ts";
 import type { Connection } from "./http.ts";
 import { asJson, asText, print, type Style, type Table } from "./output.ts";
+import { savedSecret } from "./saved-logins.ts";
 
 export interface Context {
   readonly api: Api;
@@ -20,16 +21,18 @@ export interface Context {
   readonly printDone: (sentence: string, json: unknown, names?: readonly string[]) => void;
 }
 
-export function contextOf(command: Command): Context {
+/** Without --token, the requests carry the saved login. */
+export function contextOf(command: Command, { hasToken = true } = {}): Context {
   const {
     server: servers,
     namespace,
     output: format,
     headings: hasHeadings,
     timeout,
-    token,
+    token: given,
   } = command.optsWithGlobals<GlobalOptions>();
-  const clean = token === undefined ? undefined : cleanToken(token);
+  const token = hasToken ? (given ?? savedSecret(servers)) : null;
+  const clean = token === null ? undefined : cleanToken(token);
   if (clean === null) throw new CommandFailure(exitCodes.usage, `${tokenRule}.`);
   const transport = new HttpTransport({
     token: clean,

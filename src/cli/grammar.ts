@@ -30,6 +30,7 @@ const nouns: Readonly<Record<string, Noun>> = {
   members: { list: "members list", get: "members list", delete: "members remove" },
   clients: { list: "clients" },
   tokens: { list: "tokens list", delete: "tokens remove" },
+  logins: { list: "logins list", get: "logins list", delete: "logins end" },
   quotas: { list: "quotas list", delete: "quotas remove" },
   links: { list: "links list", get: "links status", delete: "links remove" },
 };
@@ -114,8 +115,9 @@ export function commandThatShows(plural: string): string | undefined {
   return nouns[plural]?.get;
 }
 
+/** `login` is a command of its own. */
 function pluralOf(word: string): string | undefined {
-  return nounNames.find((plural) => plural === word || plural === `${word}s`);
+  return nounNames.find((plural) => plural === word || (plural === `${word}s` && word !== "login"));
 }
 
 /** Flags without a value that kubectl's users put before the noun, as in `get -A services`. */

@@ -67,6 +67,11 @@ const everyday: Groups = {
       summary: "lists, adds, rotates and removes tokens",
       load: () => import("./commands/tokens.ts"),
     },
+    logins: {
+      summary: "lists who is logged in, and ends a person's logins",
+      ignores: ["namespace"],
+      load: () => import("./commands/logins.ts"),
+    },
     quotas: {
       summary: "limits what a namespace or a token may store",
       ignores: ["namespace"],
@@ -145,6 +150,16 @@ const occasional: Groups = {
     },
   },
   "Teams:": {
+    login: {
+      summary: "logs in as yourself, with a browser or a JWT",
+      ignores: ["namespace"],
+      load: () => import("./commands/login.ts"),
+    },
+    logout: {
+      summary: "ends your login",
+      ignores: ["namespace"],
+      load: () => import("./commands/logout.ts"),
+    },
     usage: {
       summary: "shows who stores how much",
       ignores: ["namespace"],

@@ -2,6 +2,7 @@
 
 import { exactTime } from "../base/lib/in-words.ts";
 import { rollcall } from "../base/lib/own-command.ts";
+import { loginEnded } from "../base/lib/person.ts";
 import { RegistryError } from "../client/errors.ts";
 
 /** The flag that gives each field of a body, or each parameter of a query, its value. */
@@ -50,7 +51,9 @@ export function refusalInWords({ errors, detail }: RegistryError): string {
 /** For the `detail` of a problem document. */
 export function detailInFlags(detail: string): string {
   if (detail.includes("Authorization: Bearer"))
-    return "This needs a token. Give it with --token, or in ROLLCALL_TOKEN.";
+    return `This needs a token. Give it with --token, or in ROLLCALL_TOKEN. If the cluster has an issuer, run ${rollcall} login.`;
+  if (detail.startsWith(loginEnded))
+    return `${loginEnded} Run ${rollcall} login, or ${rollcall} logout to go on without one.`;
   // The state machine stores its refusals for repeated writes, so members of all releases must word them alike.
   const worded = detail.replace(
     "has 1 instances; it can be removed when they are",

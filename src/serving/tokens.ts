@@ -11,7 +11,7 @@ import { grantsOf, type AccessToken } from "../base/lib/access-token.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
-import { loginPrefix } from "../base/lib/person.ts";
+import { loginEnded, loginPrefix } from "../base/lib/person.ts";
 import { Anonymous } from "./anonymous.ts";
 import type { Credentials, Identity } from "./identity.ts";
 import { OwnLinks } from "./legacy/own-links.ts";
@@ -138,7 +138,7 @@ export class Tokens {
         "An access token from Nacos' login works only for Nacos' API, and only until it or its token ends. Log in again.",
       );
     if (token.startsWith(loginPrefix))
-      return new RollcallError("unauthenticated", "This login has ended. Log in again.");
+      return new RollcallError("unauthenticated", `${loginEnded} Log in again.`);
     const expired = this.#storedTokens?.withDigest(hash("sha256", token)) ?? null;
     const why =
       expired === null

@@ -152,3 +152,13 @@ test("a token file that members accept is listed, also with a comment in Windows
     noted: expect.stringContaining("in line 1: a character is not UTF-8"),
   });
 });
+
+test("a change of the tokens keeps the issuers of the file", async () => {
+  const file = join(newFolder(), "tokens.json");
+  await rollcall("tokens", "add", "admin", "--rights", "admin", "--file", file);
+  const rules = [{ when: [{ claim: "sub", equals: "ada" }], token: "shop" }];
+  const issuers = [{ name: "corp", issuer: "https://id.example.com", audience: "rollcall", rules }];
+  writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), issuers }));
+  await rollcall("tokens", "add", "ops", "--rights", "read", "--file", file);
+  expect(JSON.parse(readFileSync(file, "utf8"))).toMatchObject({ tokens: [{}, {}], issuers });
+});

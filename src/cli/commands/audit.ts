@@ -3,6 +3,7 @@ import type { AuditEntry, Json } from "../../api/types.ts";
 import { queryString } from "../../client/paths.ts";
 import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
+import { authorInWords } from "../../base/lib/person.ts";
 import type { Api } from "../api.ts";
 import { numberBetween, pointInTime } from "../arguments.ts";
 import { contextOf } from "../context.ts";
@@ -23,7 +24,7 @@ export function define(command: Command): void {
   command
     .argument("[subject]", "only entries whose subject contains this, such as a key or the name of a token")
     .addOption(new Option("--kind <kind>", "only entries of this kind").choices(auditKinds))
-    .option("--by <token>", "only what the token with this name did")
+    .option("--by <name>", "only what the token or the person with this name did")
     .option("--since <time>", "how far back, such as 12h, or 2026-12-24T22:00Z", pointInTime)
     .option("--limit <n>", "how many entries, the newest first", numberBetween(1, 100_000), 50)
     .addHelpText("after", help)
@@ -36,7 +37,7 @@ export function define(command: Command): void {
           { title: "TIME", of: ({ at }) => at.replace(/\.\d+Z$/, "Z") },
           { title: "ACTION", of: ({ action }) => action },
           { title: "SUBJECT", of: (entry) => entry.subject, isName: true },
-          { title: "BY", of: ({ by }) => by },
+          { title: "BY", of: ({ by, person }) => authorInWords(by, person) },
           { title: "PROTOCOL", of: ({ protocol }) => protocol },
           { title: "ADDRESS", of: ({ address }) => address },
           { title: "MEMBER", of: ({ member }) => member, isWide: true },
@@ -69,6 +70,6 @@ async function read(api: Api, subject: string | undefined, options: Options): Pr
 }
 
 const help = `
-Changes of instances are not listed here: see ${rollcall} history.
+Changes of instances are listed here only if a login made them: see ${rollcall} history.
   ${rollcall} audit shop/flags
   ${rollcall} audit --kind tokens --since 7d`;
