@@ -244,7 +244,7 @@ export class AdmittedCaller implements Caller {
     const hasParts = result.ok && (result.kind === "batch" || result.kind === "nodeWrites");
     for (const one of hasParts ? result.results : [result])
       if (!one.ok && (one.code === "forbidden" || one.code === "storage_full"))
-        this.#host.refusals.add(this.request, this.name, one.code, one.detail);
+        this.#host.refusals.add(originOf(this), this.name, one.code, one.detail);
     return result;
   }
 

@@ -25,7 +25,7 @@ import { policies, type Policy } from "./policy.ts";
 import { RequestCounts } from "./request-counts.ts";
 import { RunningMember } from "./running-member.ts";
 import { Slot } from "./slot.ts";
-import { nobody, unlimited, reader, type Credentials, type Identity } from "./identity.ts";
+import { nobody, originOf, unlimited, reader, type Credentials, type Identity } from "./identity.ts";
 import type { Rights } from "./rights.ts";
 import { Tokens, cannotJudge, stillStarting } from "./tokens.ts";
 import { RefusalLog, notAllowed } from "./refusals.ts";
@@ -225,7 +225,7 @@ export class MemberCore implements ServingCore {
   }
 
   #refused(request: IncomingRequest, token: AccessToken | null, error: RollcallError): RollcallError {
-    this.#host.refusals.add(request, token?.name ?? null, error.code, error.message);
+    this.#host.refusals.add(originOf({ request, token }), token?.name ?? null, error.code, error.message);
     return error;
   }
 

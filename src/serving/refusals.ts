@@ -20,17 +20,17 @@ export class RefusalLog {
   }
 
   /** `by`: the name of the token, if it is known. */
-  add({ protocol, address }: Origin, by: string | null, code: string, detail: string): void {
+  add({ protocol, address, person }: Origin, by: string | null, code: string, detail: string): void {
     const nowMs = performance.now();
     if (nowMs >= this.#windowEndsMs) {
       this.#logged.clear();
       this.#windowEndsMs = nowMs + limits.windowMs;
     }
-    const client = `${protocol} ${address} ${by} ${code}`;
+    const client = `${protocol} ${address} ${by} ${person?.id} ${code}`;
     if (this.#logged.has(client) || this.#logged.size >= limits.linesMax) return void (this.#omitted += 1);
     this.#logged.add(client);
     // The detail may quote the name of a key.
-    const fields = { code, reason: detail.slice(0, 512), by, protocol, address };
+    const fields = { code, reason: detail.slice(0, 512), by, ...(person && { person }), protocol, address };
     this.#logger.info(this.#omitted === 0 ? fields : { ...fields, omitted: this.#omitted }, "audit: refused");
     this.#omitted = 0;
   }

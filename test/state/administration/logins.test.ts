@@ -1,0 +1,85 @@
+import { beforeEach, expect, test } from "vitest";
+import { administrationLimits as limits, type AddLogin } from "../../../src/state/administration/commands.ts";
+import { continueAfterRestore } from "../../../src/state/machine/restore.ts";
+import { versionOf } from "../../../src/state/machine/versions.ts";
+import { anEnvelope, Harness } from "../machine/harness.ts";
+
+const at = 1_700_000_000_000;
+const digest = (n: number): string => n.toString(16).padStart(64, "0");
+
+let harness: Harness;
+let secrets = 0;
+
+beforeEach(() => {
+  harness = new Harness();
+  addToken("shop");
+});
+
+function addToken(name: string): void {
+  const grants = [{ right: "read", on: "services", namespace: null, prefix: "" }] as const;
+  harness.ok({ kind: "addToken", name, digest: digest((secrets += 1)), grants, lifetimeMs: null });
+}
+
+function login(who: string, changes: Partial<AddLogin> = {}): AddLogin {
+  const person = { id: `corp:${who}`, name: who };
+  return {
+    kind: "addLogin",
+    digest: digest((secrets += 1)),
+    token: "shop",
+    person,
+    lifetimeMs: 60_000,
+    ...changes,
+  };
+}
+
+function names(): readonly string[] {
+  return harness.registry.administration.logins
+    .all()
+    .map(({ person }) => person.name)
+    .sort();
+}
+
+test("logins survive a restart, and only the expired ones are removed", () => {
+  harness.ok(login("ada"));
+  harness.ok(login("bob", { lifetimeMs: 61_000 }));
+  const hash = harness.registry.stateHash();
+  harness.restart();
+  expect(harness.registry.stateHash()).toBe(hash);
+  harness.ok({ kind: "expireLogins", until: at + 60_000 });
+  harness.restart();
+  expect(names()).toEqual(["bob"]);
+});
+
+test("a restore ends all logins", () => {
+  harness.ok(login("ada"));
+  continueAfterRestore(harness.registry, { term: 1, savedAtMs: at, nowMs: at });
+  expect(names()).toEqual([]);
+});
+
+test("a person's further login ends the oldest one, also in a restarted member", () => {
+  const logins = Array.from({ length: limits.loginsPerPerson }, () => login("pod"));
+  harness.entry(...logins.map((one, i) => anEnvelope(one, { at: at + (i === 7 ? 0 : 1) })));
+  harness.restart();
+  harness.ok(login("pod"));
+  expect(names()).toHaveLength(limits.loginsPerPerson);
+  expect(harness.registry.administration.logins.withDigest(logins[7]!.digest)).toBeNull();
+});
+
+test("one token's logins are bounded, and leave room for those of another token", () => {
+  harness.entry(...Array.from({ length: limits.loginsPerToken }, (_, i) => anEnvelope(login(`job-${i}`))));
+  expect(harness.fails(login("late")).code).toBe("storage_full");
+  addToken("pay");
+  harness.ok(login("ada", { token: "pay" }));
+});
+
+test("a login needs a stored token, a new secret and a lifetime of at most a week", () => {
+  const ofToken = digest(secrets);
+  expect(harness.fails(login("ada", { digest: ofToken })).detail).toContain("has this secret already");
+  expect(harness.fails(login("ada", { token: "other" })).detail).toContain("not stored");
+  expect(harness.fails(login("ada", { lifetimeMs: limits.loginMsMax + 1 })).code).toBe("invalid_argument");
+  expect(names()).toEqual([]);
+});
+
+test("no login is written while a member runs 1.0.0", () => {
+  expect(versionOf(login("ada"))).toBe(9);
+});
