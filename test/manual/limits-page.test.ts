@@ -76,6 +76,10 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Teams: {
     "Stored tokens": count(administration.tokens),
     "Grants of a stored token": count(administration.grantsPerToken),
+    Logins: count(administration.logins),
+    "Logins with one token": count(administration.loginsPerToken),
+    "Logins of one person": `${count(administration.loginsPerPerson)}; a further one ends the oldest`,
+    "Lifetime of a login": time(administration.loginMsMax),
     Quotas: count(administration.quotas),
     "Record of clients, on each member": size(clientLimits.bytes),
     "Services recorded by name for one client": count(clientLimits.servicesPerClient),
@@ -122,7 +126,11 @@ const replicated = [
     "state/keyspace/limits.ts",
   ],
   ["Leases and sessions", `[Keys](#keys), and ${guard}`, "state/keyspace/limits.ts"],
-  ["Tokens and quotas", `[Teams](#teams), and ${guard} for new tokens`, "state/administration/commands.ts"],
+  [
+    "Tokens, logins and quotas",
+    `[Teams](#teams), and ${guard} for new tokens`,
+    "state/administration/commands.ts",
+  ],
   ["Changes for watches", retention, "state/machine/events.ts"],
   [
     "History, empty services, overrides of instances that are gone, removed Consul services, results of repeated writes",
@@ -186,6 +194,7 @@ const local = [
     `the encodings of ${size(framedBytesMax)} of changes`,
     "protocols/native/watch/frames.ts",
   ],
+  ["Logins that wait for an issuer", "64 for each issuer", "serving/logins/exchange.ts"],
   ["Record of clients and consumers", "[Teams](#teams)", "serving/clients.ts"],
   [
     "Indexes of the gateways, and the schedule of checks",
@@ -244,19 +253,36 @@ test("src/manual/limits.md has the limits that the code enforces", async () => {
   await expect(`${page.join("\n\n")}\n`).toMatchFileSnapshot("../../src/manual/limits.md");
 });
 
-test("the windows and caches fit the smallest heap that the manual recommends, even if all are full", () => {
-  const page = readFileSync(new URL("../../src/manual/operations.md", import.meta.url), "utf8");
-  const heapBytes = Number(/a heap of at least (\d+) MiB/.exec(page)?.[1]) * 2 ** 20;
-  // Written and deleted keys are two kinds. The index of repeats has both texts of an entry again.
-  const audit =
-    (auditKinds.length + 1) * administration.auditEntriesOfAll * (500 + 4 * administration.auditTextChars);
-  const windows =
-    eventLimits.bytes + registry.idempotencyBytes + registry.historyBytes + registry.overridesRetainedBytes;
-  const ofState = emptyHeapBytes + windows + audit + registry.emptyServicesKept * 1024;
-  const caches = clientLimits.bytes + responseCacheBytesMax + 3 * framedBytesMax;
-  expect(ofState).toBeLessThan(heapLimitOfRegistry(heapBytes));
-  expect(ofState + caches).toBeLessThan(0.75 * heapBytes);
-});
+/** Written and deleted keys are two kinds. The index of repeats has both texts of an entry again, and the person's id. */
+const auditPools = auditKinds.length + 1;
+const auditEntryBytes = 500 + 4 * administration.auditTextChars;
+const personBytes = 100 + 2 * administration.personIdChars + administration.personNameChars;
+
+test.each([
+  [
+    "without logins",
+    /a heap of at least (\d+) MiB/,
+    (auditPools - 2) * administration.auditEntriesOfAll * auditEntryBytes,
+  ],
+  [
+    "with logins",
+    /needs a heap of (\d+) MiB/,
+    auditPools * administration.auditEntriesOfAll * (auditEntryBytes + personBytes) +
+      administration.logins * (500 + personBytes),
+  ],
+])(
+  "the windows and caches fit the heap that the manual recommends %s, even if all are full",
+  (_, sentence, audit) => {
+    const page = readFileSync(new URL("../../src/manual/operations.md", import.meta.url), "utf8");
+    const heapBytes = Number(sentence.exec(page)?.[1]) * 2 ** 20;
+    const windows =
+      eventLimits.bytes + registry.idempotencyBytes + registry.historyBytes + registry.overridesRetainedBytes;
+    const ofState = emptyHeapBytes + windows + audit + registry.emptyServicesKept * 1024;
+    const caches = clientLimits.bytes + responseCacheBytesMax + 3 * framedBytesMax;
+    expect(ofState).toBeLessThan(heapLimitOfRegistry(heapBytes));
+    expect(ofState + caches).toBeLessThan(0.75 * heapBytes);
+  },
+);
 
 function table(head: string, rows: readonly (readonly string[])[]): string {
   return [
