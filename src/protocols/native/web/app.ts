@@ -14,4 +14,9 @@ app.disable("x-powered-by");
 // A file's name changes with its content, and nothing else may be cached.
 app.disable("etag");
 
+// Express would add a charset. Programs may compare the media type, which is the same for the whole API.
+app.response.json = function (value: unknown) {
+  return this.setHeader("Content-Type", "application/json").send(Buffer.from(JSON.stringify(value)));
+};
+
 app.use(consoleRouter, docsRouter, loginRouter);
