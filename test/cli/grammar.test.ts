@@ -244,7 +244,7 @@ test.each(["services", "status", "watch", "check leader"])(
       tokens: [{ name: "a", sha256, rights: ["read"], namespace: null, servicePrefix: null }],
     });
     const { noted } = await rollcall(...line.split(" "), "-s", url);
-    expect(noted).toMatch(/This needs a token\. Give it with --token, or in ROLLCALL_TOKEN\.\n$/);
+    expect(noted).toMatch(/This needs a token\. Give it with --token, or in ROLLCALL_TOKEN\. .* login\.\n$/);
   },
 );
 

@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { z } from "zod";
 import { commandNames } from "../../src/cli/program.ts";
 import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
@@ -16,6 +16,7 @@ import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts
 import { openMemberStorage } from "../../src/cluster/storage/open-member.ts";
 import { rollcall } from "./commands.ts";
 import { servedMember } from "./served-member.ts";
+import { withIssuer } from "../serving/logins/harness.ts";
 import { restoration } from "../support/records.ts";
 
 const problem = z.strictObject({
@@ -249,8 +250,28 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
 /** They print the lines of a member or a program. `watch` has a test of its own. */
 const withoutJson = ["serve", "dev", "agent", "run", "watch"];
 
+/** They need an issuer. */
+const ofLogins = ["login", "logins", "logout"];
+
 test("every command has a schema", () => {
-  expect([...Object.keys(cases), ...withoutJson].toSorted()).toEqual(commandNames.toSorted());
+  expect([...Object.keys(cases), ...withoutJson, ...ofLogins].toSorted()).toEqual(commandNames.toSorted());
+});
+
+test("the commands for logins print JSON as their schemas say", async () => {
+  vi.stubEnv("XDG_CONFIG_HOME", folder);
+  const { url, issuer } = await withIssuer();
+  writeFileSync(at("jwt"), await issuer.jwt());
+  const login = ["login", "--jwt-file", at("jwt")];
+  for (const [args, schema] of [
+    [login, schemas.newLogin.omit({ secret: true })],
+    [[...login, "--print-secret"], schemas.newLogin],
+    [["logins", "--token", "admin"], schemas.logins.shape.logins.length(2)],
+    [["logout"], schemas.endedLogins],
+    [["logins", "end", "corp:ada", "--token", "admin"], schemas.endedLogins],
+  ] as const) {
+    const { printed, noted } = await rollcall(...args, "-s", url, "-o", "json");
+    expect(() => schema.parse(JSON.parse(printed)), `${args[0]}: ${printed}${noted}`).not.toThrow();
+  }
 });
 
 test("every command prints JSON as its schema says", async () => {

@@ -160,7 +160,7 @@ test("the settings and commands of the manual's page work", async () => {
   expect(commands).toHaveLength(9);
   for (const command of commands) {
     const words = command.trim().replace("deploy.jwt", jwtFile).split(" ");
-    if (words[0] === "logins") await world.logIn();
+    if (words[0] === "logins") await world.logIn({ email: "on-call@example.com" });
     const admin = ["tokens", "logins", "audit"].includes(words[0]!) ? ["--token", "admin"] : [];
     const { status, noted } = await (command === "login"
       ? signIn(world)

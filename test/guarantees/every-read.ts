@@ -158,6 +158,13 @@ async function storeSamples(side: Side<LocalMember>): Promise<Made> {
     { name: `stored-${word}`, grants: { read: ["services"] } },
     admin,
   );
+  side.member.wallClock = () => Date.now();
+  const login = {
+    digest: "a".repeat(64),
+    token: `stored-${word}`,
+    person: { id: `corp:${word}`, name: word },
+  };
+  expect(side.member.commit({ kind: "addLogin", ...login, lifetimeMs: 600_000 }).ok).toBe(true);
   await write("consul", "PUT", `/v1/event/fire/web-${word}`);
   for (const name of ["web-key", `web-${word}`]) {
     await write("consul", "PUT", `/v1/kv/${name}`, word);

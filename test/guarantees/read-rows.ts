@@ -39,6 +39,9 @@ export const notAsked: Readonly<Record<string, readonly string[]>> = {
     "native /v1/whoami",
     ...ofZooKeeper("whoAmI getEphemerals checkWatches"),
   ],
+  "it begins or ends the caller's own login": ["login", "logout", "sign-in"].map(
+    (path) => `native POST /v1/${path}`,
+  ),
   "it is the whole state, for operators of the cluster": ["native /v1/cluster/backup"],
   "it sends nothing until there is something to show, so there is no response to judge": [
     "etcd /v3/watch",

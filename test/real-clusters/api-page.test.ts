@@ -9,6 +9,7 @@ import { platform } from "../../src/base/config/platform.ts";
 import { grpcPortOffset } from "../../src/protocols/nacos/server.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { freePortRun } from "../support/free-ports.ts";
+import { TestIssuer } from "../support/issuer.ts";
 import { NacosClient } from "../support/nacos-client.ts";
 import { needs } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -38,6 +39,7 @@ const before: Readonly<Record<string, string>> = {
   [`DELETE ${one}/override`]: `PUT ${one}/override`,
   [`GET ${one}/drain`]: `POST ${one}/drain`,
   "POST /v1/tokens/{name}/rotate": "POST /v1/tokens",
+  "GET /v1/logins": "POST /v1/login",
   "GET /v1/anonymous": "PUT /v1/anonymous",
   "GET /v1/quotas": "PUT /v1/quotas/{scope}/{name}",
   "GET /v1/services/{service}/consumers": "GET /v1/services/{service}/instances",
@@ -63,23 +65,41 @@ test("every example in http-api.md prints what the page shows", async (context) 
 
   await waitFor(() => n4.log.includes("not a member of the cluster"), { what: "n4 waits to be added" });
 
-  const secured = await securedMember();
+  const issuer = await TestIssuer.start({ consoleUrls: ["http://127.0.0.1:7401/"] });
+  const secured = await securedMember(issuer);
+  const jwt = await issuer.jwt({ sub: "4711", email: "on-call@example.com" });
+  let loginSecret = "";
 
   let revision = 0;
   const runHere = async (call: string): Promise<string> => {
     const command = examples.find((example) => example.call === call)?.command ?? "false";
     const here = command
-      .replaceAll("http://127.0.0.1:7401", (call.includes("/v1/tokens") ? secured : leader).clientUrl)
+      .replaceAll(
+        /(?<!")http:\/\/127\.0\.0\.1:7401/g,
+        (/\/v1\/(?:tokens|log|sign-in)/.test(call) ? secured : leader).clientUrl,
+      )
       .replaceAll("http://127.0.0.1:7404", n4.clientUrl)
       .replaceAll("http://127.0.0.1:7504", peerUrl(n4))
       // The page registers at revision 42, and a watch resumes after 41.
-      .replaceAll(/\b4[12]\b/g, (shown) => String(revision - 42 + Number(shown)));
+      .replaceAll(/\b4[12]\b/g, (shown) => String(revision - 42 + Number(shown)))
+      .replace('"JWT"', `"${jwt}"`)
+      .replace("rollcall_login_SECRET", loginSecret);
     const printed = await run(here, cluster.folder);
     if (call === `PUT ${one}`) revision = (JSON.parse(printed) as { readonly revision: number }).revision;
+    loginSecret = /rollcall_login_[\w-]+/.exec(printed)?.[0] ?? loginSecret;
     // Whether a member names a platform depends on the machine that runs this test.
     return printed
       .replace(new RegExp(`"platform": ?"${platform}",`), "")
-      .replace(/(?<="token":")[\w-]{32}/, "THE-SECRET");
+      .replace(/(?<="token":")[\w-]{32}/, "THE-SECRET")
+      .replace(/rollcall_login_[\w-]+/, "rollcall_login_SECRET")
+      .replace(
+        new RegExp(`${issuer.url}/auth[^"]+`),
+        "https://login.example.com/auth?client_id=rollcall&state=STATE",
+      )
+      .replaceAll(
+        /"(state|nonce|verifier)":"[\w-]{43}"/g,
+        (_, name: string) => `"${name}":"${name.toUpperCase()}"`,
+      );
   };
 
   await runHere(`PUT ${one}`);
@@ -120,11 +140,11 @@ async function listenAt(nacosPort: number): Promise<void> {
 }
 
 /** Only a cluster that asks for tokens stores any. */
-async function securedMember(): Promise<MemberProcess> {
+async function securedMember(issuer: TestIssuer): Promise<MemberProcess> {
   const cluster = await TestCluster.prepare({ size: 1 });
   const file = join(cluster.folder, "tokens.json");
   const admin = { name: "admin", sha256: hash("sha256", "THE-ADMIN-SECRET"), rights: ["admin"] };
-  writeFileSync(file, JSON.stringify({ tokens: [admin] }));
+  writeFileSync(file, JSON.stringify({ tokens: [admin], issuers: [issuer.entry({ name: "company" })] }));
   const member = cluster.member("n1");
   member.start({ "auth-tokens-file": file });
   await waitFor(() => member.log.includes("became leader"), { what: "the member with tokens leads" });

@@ -18,6 +18,7 @@ import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { freePortRun, freePorts } from "../support/free-ports.ts";
 import { seededRandom } from "../support/random.ts";
+import { addIssuer } from "./odd-values/logins.ts";
 import { sendValid, Target, type Write } from "./odd-values/senders.ts";
 import { variantsOf, type Fields } from "./odd-values/variants.ts";
 import { writeLists } from "./odd-values/writes.ts";
@@ -26,8 +27,8 @@ import { writeLists } from "./odd-values/writes.ts";
 const leftOut = [
   // Other paths for the same handlers.
   /\/(?:eureka\/v2|nacos\/v[23]|v3alpha|v3beta)\/|\/v3\/kv\/lease\/|\/_geerpc_\/|\/_rpc_\/registry$/,
-  // They change the membership or nothing, and make no command from their fields.
-  /\/v1\/cluster\/|\/v1\/backup|\/v3\/maintenance\//,
+  // They make no command from their fields.
+  /\/v1\/cluster\/|\/v1\/backup|\/v3\/maintenance\/|\/v1\/(?:logout|sign-in)$/,
   // It unpacks a ZIP file, and publishes each configuration like the other routes.
   /\/configurations\/import/,
 ];
@@ -59,6 +60,7 @@ test("every route that writes has a valid write in the list", async () => {
 
 async function startWithGateways(cluster: TestCluster): Promise<ReadonlyMap<string, Target>> {
   const tokens = cluster.useTokens();
+  addIssuer(tokens["auth-tokens-file"]!);
   const targets = new Map<string, Target>();
   for (const member of cluster.members) {
     const [consul = 0, etcd = 0, zookeeper = 0] = await freePorts(3);

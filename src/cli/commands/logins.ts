@@ -64,4 +64,4 @@ function inSeconds(time: string): string {
 
 const help = `
   ${rollcall} logins
-  ${rollcall} logins end ada@example.com`;
+  ${rollcall} logins end on-call@example.com`;

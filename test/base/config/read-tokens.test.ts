@@ -80,6 +80,6 @@ test("grants beside the list that reach no token are named with their line", () 
   expect(doubts).toEqual([
     't.json in line 2: the grants of "a" are ignored, because that token has grants of its own',
     't.json in line 3: the grants of "b" are ignored, because no token has this name',
-    't.json in line 4: "grant" is ignored, because the file has only tokens and grants',
+    't.json in line 4: "grant" is ignored, because the file has only tokens, grants and issuers',
   ]);
 });

@@ -35,12 +35,12 @@ const body = { host: "h", port: 1 };
 const instance = "/v1/services/web-1/instances/a";
 
 /** Every endpoint, with names in its path. */
-function calls(): { readonly method: string; readonly path: string; readonly right: Policy["right"] }[] {
+function calls(): { readonly method: string; readonly path: string; readonly policy: Policy }[] {
   return endpoints.flatMap((endpoint) =>
     pathsOf(endpoint).map((path) => ({
       method: endpoint.method,
       path: path.replaceAll(/\{\w+\}/g, "x"),
-      right: endpoint.policy.right,
+      policy: endpoint.policy,
     })),
   );
 }
@@ -67,24 +67,26 @@ test("a token works whose digest was made with a line break, as `echo TOKEN | sh
   expect(await statusWith("by-ech")).toBe(401);
 });
 
-test("without configured tokens every request is allowed; with them only health checks and documentation need none", async () => {
+test("without configured tokens every request is allowed; with them only health checks, documentation and logging in need none", async () => {
   const { ask } = await serve();
   expect((await ask("PUT", instance, { body })).status).toBe(201);
   const { as } = await serveWithTokens();
-  for (const { method, path, right } of calls()) {
+  for (const { method, path, policy } of calls()) {
+    const isNeeded = policy.right !== "open" && !["/v1/login", "/v1/sign-in"].includes(path);
     const { status, json, headers } = await as(null, method, path);
     const isAsked = [
       status === 401,
       json?.code === "unauthenticated",
       headers["www-authenticate"] !== undefined,
     ];
-    expect([path, ...isAsked]).toEqual([path, right !== "open", right !== "open", right !== "open"]);
+    expect([path, ...isAsked]).toEqual([path, isNeeded, isNeeded, isNeeded]);
   }
 });
 
 test("an endpoint checks the right of the token before anything else", async () => {
   const { as } = await serveWithTokens();
-  for (const { method, path, right } of calls()) {
+  for (const { method, path, policy } of calls()) {
+    const { right } = policy;
     if (right === "open" || right === "any") continue;
     for (const other of accessRights.filter((one) => one !== right)) {
       const { status, json } = await as(`only-${other}`, method, `${path}?nonsense=1`);

@@ -4,6 +4,7 @@ import { operations } from "../../../src/protocols/zookeeper/operations.ts";
 import { agentHeader } from "../../../src/base/lib/agent-protocol.ts";
 import type { JuteWriter } from "../../../src/base/lib/jute.ts";
 import { recordedKeys } from "../../protocols/common/keys/recorded-keys.ts";
+import { loginWrites } from "./logins.ts";
 import {
   http,
   nacosGrpc,
@@ -135,6 +136,7 @@ function operatorWrites(): readonly Write[] {
     http("native", "PATCH /v1/tokens/{name}", { ...token, body: { grants, lifetimeMs: 600_000 } }, addToken),
     http("native", "POST /v1/tokens/{name}/rotate", { ...token, body: { overlapMs: 1_000 } }, addToken),
     http("native", "DELETE /v1/tokens/{name}", token, addToken),
+    ...loginWrites(),
     http("native", "PUT /v1/anonymous", { body: { grants, networks: ["192.0.2.0/24"] } }),
     http("native", "DELETE /v1/anonymous", {}),
     ...["end", "off", "on"].map((change) => http("native", `POST /v1/holds/${change}`, {})),
