@@ -47,7 +47,7 @@ export class TestIssuer {
         ? createServer(listener)
         : createSecureServer({ cert: tls.cert, key: tls.key }, listener);
     await once(server.listen(0, "127.0.0.1"), "listening");
-    onTestFinished(() => void server.close().closeAllConnections());
+    onTestFinished(() => server.close().closeAllConnections());
     issuer.url = `${tls === undefined ? "http" : "https"}://127.0.0.1:${(server.address() as AddressInfo).port}`;
     issuer.#provider = provider(issuer.url, issuer.#key, options);
     return issuer;
