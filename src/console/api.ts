@@ -23,7 +23,7 @@ export class ApiError extends Error {
   }
 }
 
-/** This tab only: closing it logs out. */
+/** This tab only: closing it forgets the secret. */
 const tokenKey = "rollcall-token";
 
 export const token = {
@@ -38,14 +38,15 @@ export interface Request {
   readonly body?: unknown;
   readonly accept?: string;
   readonly signal?: AbortSignal;
+  /** Shown instead of the token of this tab. Null: none. */
+  readonly secret?: string | null;
 }
 
 /** Resolves with every successful response. Rejects with an ApiError. */
 export async function send(path: string, request: Request = {}): Promise<Response> {
-  const { method = "GET", body, accept = "application/json", signal } = request;
+  const { method = "GET", body, accept = "application/json", signal, secret = token.get() } = request;
   const headers = new Headers({ accept, [consoleHeader]: "1" });
-  const known = token.get();
-  if (known !== null) headers.set("authorization", `Bearer ${known}`);
+  if (secret !== null) headers.set("authorization", `Bearer ${secret}`);
   if (body !== undefined) headers.set("content-type", body instanceof Blob ? body.type : "application/json");
   let response: Response;
   try {

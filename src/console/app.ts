@@ -3,6 +3,7 @@
 import type { AccessRight, ResourceKind } from "../base/lib/access-token.ts";
 import { Live } from "./live.ts";
 import { isOfCluster, readRoute, writeRoute, type Route } from "./route.ts";
+import { endLogin, forgetSecret, loginSecret } from "./sign-in.ts";
 import { mayDiscard } from "./unsaved.ts";
 
 /** Changes of the registry are drawn at most this often, milliseconds. What the user does is drawn at once. */
@@ -13,6 +14,8 @@ export class App {
   live: Live;
   /** The user has asked for the login page, although the member responds without a token. */
   isLoggingIn = false;
+  /** Why a sign-in failed, or what became of the login. */
+  notice: string | null = null;
   readonly #draw: () => void;
   #drawnMs = 0;
   /** How far each view was scrolled when it was left, by its address. */
@@ -50,6 +53,24 @@ export class App {
     this.live = this.#connect();
   }
 
+  /** Shows the notice above every page. Null removes it. */
+  tell(notice: string | null): void {
+    this.notice = notice;
+    this.draw();
+  }
+
+  /** Forgets the secret at once, even if the member does not answer. A login also ends in the cluster. */
+  async logOut(): Promise<void> {
+    const login = loginSecret();
+    forgetSecret();
+    this.reconnect();
+    this.tell(null);
+    if (login !== null && !(await endLogin(login)))
+      this.tell(
+        "This tab has forgotten your login, but the cluster did not confirm its end. It may stay valid until it expires or an administrator ends it.",
+      );
+  }
+
   /** Whether the token has this right on some resource of the kind. */
   may(right: AccessRight, kind: ResourceKind = "services"): boolean {
     return this.live.may(right, kind);
@@ -71,7 +92,17 @@ export class App {
   }
 
   #connect(): Live {
-    return new Live(this.route.namespace, () => this.#drawSoon());
+    return new Live(this.route.namespace, () => this.#changed());
+  }
+
+  #changed(): void {
+    if (this.live.trouble?.error.code === "unauthenticated" && loginSecret() !== null) {
+      forgetSecret();
+      this.reconnect();
+      this.isLoggingIn = true;
+      this.notice = "Your login has expired or was ended. Sign in again.";
+    }
+    this.#drawSoon();
   }
 
   #drawSoon(): void {

@@ -24,6 +24,25 @@ export function Banner({ app }: { readonly app: App }) {
   );
 }
 
+/** Why a sign-in failed, or what became of the login. */
+export function Notice({ app }: { readonly app: App }) {
+  return (
+    <div role="alert">
+      {app.notice !== null && (
+        <div class="banner">
+          <Mark sign="suspect" />
+          <div>
+            {app.notice}{" "}
+            <button class="link" onClick={() => app.tell(null)}>
+              Dismiss
+            </button>
+          </div>
+        </div>
+      )}
+    </div>
+  );
+}
+
 /** Links, because this page may not ask other members itself. */
 function OtherConsoles({ cluster: { member, members } }: { readonly cluster: Cluster }) {
   const others = members.filter(({ id }) => id !== member);

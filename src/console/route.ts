@@ -18,7 +18,7 @@
  */
 
 const pagesOfNamespace = ["machines", "history", "configurations"] as const;
-const pagesOfCluster = ["keys", "tokens", "audit", "cluster", "links", "manual"] as const;
+const pagesOfCluster = ["keys", "tokens", "logins", "audit", "cluster", "links", "manual"] as const;
 
 export interface Route {
   readonly page: "services" | "service" | (typeof pagesOfNamespace)[number] | (typeof pagesOfCluster)[number];

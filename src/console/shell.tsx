@@ -4,9 +4,9 @@ import { useEffect, useRef } from "preact/hooks";
 import { isTrouble } from "../api/diagnosis/verdict.ts";
 import { grantKinds } from "../base/lib/access-token.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
-import { token } from "./api.ts";
+import { Account } from "./account.tsx";
 import type { App } from "./app.ts";
-import { Banner } from "./banner.tsx";
+import { Banner, Notice } from "./banner.tsx";
 import { isOutage, problemsOfCluster } from "./cluster-state.ts";
 import { keysInWords, listenToKeys } from "./keys.ts";
 import { Mark } from "./marks.tsx";
@@ -15,6 +15,7 @@ import { AuditPage } from "./pages/audit.tsx";
 import { ClusterPage } from "./pages/cluster.tsx";
 import { LinksPage, useLinkNames } from "./pages/links.tsx";
 import { LoginPage } from "./pages/login.tsx";
+import { LoginsPage, useHasLogins } from "./pages/logins.tsx";
 import { KeysPage } from "./pages/keys.tsx";
 import { HistoryPage } from "./pages/history.tsx";
 import { MachinePage } from "./pages/machine.tsx";
@@ -37,6 +38,7 @@ const titles: Readonly<Record<Tab, string>> = {
   cluster: "Cluster",
   links: "Links",
   tokens: "Tokens",
+  logins: "Logins",
   audit: "Audit",
   manual: "Manual",
 };
@@ -52,6 +54,7 @@ export function Shell({ app }: { readonly app: App }) {
     configurations: app.may("read", "configurations"),
     links: (useLinkNames(app, 10_000)?.length ?? 0) > 0,
     tokens: hasToken && app.may("admin", "cluster"),
+    logins: useHasLogins(app),
     audit: (["read", "write", "operate"] as const).some((right) =>
       grantKinds.some((kind) => (right !== "read" || kind === "audit") && app.may(right, kind)),
     ),
@@ -83,12 +86,10 @@ export function Shell({ app }: { readonly app: App }) {
             ))}
         </nav>
         <ClusterState app={app} />
-        {token.get() !== null && app.live.access !== null && <LogOut app={app} />}
-        {app.live.access?.name === anonymousName && app.live.trouble?.error.code !== "unauthenticated" && (
-          <LogIn app={app} />
-        )}
+        <Account app={app} />
       </header>
       <Banner app={app} />
+      <Notice app={app} />
       <main id="main" tabIndex={-1}>
         <Page app={app} />
       </main>
@@ -158,6 +159,8 @@ function Page({ app }: { readonly app: App }) {
       return <LinksPage app={app} />;
     case "tokens":
       return <TokensPage app={app} />;
+    case "logins":
+      return <LoginsPage app={app} />;
     case "audit":
       return <AuditPage app={app} />;
     case "cluster":
@@ -169,32 +172,6 @@ function Page({ app }: { readonly app: App }) {
 function skip(event: Event): void {
   event.preventDefault();
   document.querySelector<HTMLElement>("#main")?.focus();
-}
-
-/** Without a token the console only reads. */
-function LogIn({ app }: { readonly app: App }) {
-  const toggle = (): void => {
-    app.isLoggingIn = !app.isLoggingIn;
-    app.draw();
-  };
-  return (
-    <button class="link log-out" onClick={toggle}>
-      {app.isLoggingIn ? "Go on without a token" : "Log in"}
-    </button>
-  );
-}
-
-function LogOut({ app }: { readonly app: App }) {
-  const leave = (): void => {
-    token.clear();
-    app.reconnect();
-    app.draw();
-  };
-  return (
-    <button class="link log-out" onClick={leave}>
-      Log out {app.live.access?.name}
-    </button>
-  );
 }
 
 function Logo() {

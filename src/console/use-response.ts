@@ -1,7 +1,7 @@
 /** A response of the API that one page needs. */
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { ApiError, ask } from "./api.ts";
+import { ApiError, ask, type Request } from "./api.ts";
 
 /** A busy service changes all the time. */
 const askEveryMs = 1_000;
@@ -21,7 +21,7 @@ const nothing = { response: null, error: null };
  * Asks again when `version` has changed, at most once a second, and keeps the old response until the new one is there.
  * Asks nothing while `path` is null.
  */
-export function useAsked<Body>(path: string | null, version: number): Asked<Body> {
+export function useAsked<Body>(path: string | null, version: number, request?: Request): Asked<Body> {
   const [known, setKnown] = useState<(Asked<Body> & { readonly path: string }) | null>(null);
   const asked = useRef({ path, atMs: -askEveryMs });
   const latestPath = useRef(path);
@@ -31,7 +31,7 @@ export function useAsked<Body>(path: string | null, version: number): Asked<Body
     const timer = setTimeout(
       () => {
         asked.current = { path, atMs: performance.now() };
-        ask<Body>(path).then(
+        ask<Body>(path, request).then(
           (response) => latestPath.current === path && setKnown({ path, response, error: null }),
           (error: unknown) => {
             if (!(error instanceof ApiError) || latestPath.current !== path) return;

@@ -4,6 +4,7 @@ import type { Json } from "../../api/types.ts";
 import { queryString } from "../../client/paths.ts";
 import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
+import { authorInWords } from "../../base/lib/person.ts";
 import type { App } from "../app.ts";
 import { Pager, usePages } from "../pager.tsx";
 import { useList } from "../use-response.ts";
@@ -22,7 +23,7 @@ export function AuditPage({ app }: { readonly app: App }) {
     <>
       <h1>Audit trail</h1>
       <div class="tools">
-        <Search app={app} label="Search the audit trail" placeholder="Search by subject, or by:TOKEN" />
+        <Search app={app} label="Search the audit trail" placeholder="Search by subject, or by:NAME" />
         <select
           aria-label="Kind"
           value={kind ?? ""}
@@ -57,12 +58,12 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
               <th>Time</th>
               <th>Action</th>
               <th>Subject</th>
-              <th>Token</th>
+              <th>By</th>
               <th>From</th>
             </tr>
           </thead>
           <tbody>
-            {entries.map(({ sequence, at, action, subject, by, protocol, address, ...rest }) => (
+            {entries.map(({ sequence, at, action, subject, by, person, protocol, address, ...rest }) => (
               <tr key={sequence}>
                 <td class="quiet">
                   {new Date(at).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" })}
@@ -72,7 +73,10 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
                   {subject}
                   <div class="quiet">{detailInWords({ action, ...rest })}</div>
                 </td>
-                <td>{by}</td>
+                <td class="who">
+                  {authorInWords(by, person)}
+                  {person !== undefined && person.id !== person.name && <div class="quiet">{person.id}</div>}
+                </td>
                 <td class="quiet">{[address, protocol].filter(Boolean).join(" · ")}</td>
               </tr>
             ))}
