@@ -1,8 +1,6 @@
 // Every page and dialog with real data, on a desktop and on a phone. With CONSOLE_PICTURES=FOLDER it also takes pictures.
 
 import { readdirSync } from "node:fs";
-import { join } from "node:path";
-import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { configurationPath } from "../../src/api/configurations.ts";
 import { writeRoute, type Route } from "../../src/console/route.ts";
@@ -11,30 +9,10 @@ import { startRollcall } from "../links/move.ts";
 import { protocols } from "../links/protocols.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { expectShown, openPage, useBrowser } from "./browser.ts";
-import { layoutFaults } from "./layout.ts";
+import { checkLayout, layoutFaults, screens } from "./layout.ts";
 import { fillWithRealData, longConfiguration, longKey, longMachine, longService, yaml } from "./real-data.ts";
 
 useBrowser();
-
-const screens = [
-  { width: 1440, height: 900 },
-  { width: 390, height: 844 },
-];
-
-/** Waits for the text, and then checks both widths. */
-async function check(page: Page, name: string, text: string | RegExp): Promise<void> {
-  await expectShown(page.getByText(text).filter({ visible: true }).first());
-  const folder = process.env["CONSOLE_PICTURES"];
-  for (const screen of screens.toReversed()) {
-    await page.setViewportSize(screen);
-    expect.soft(await layoutFaults(page), `${name} at ${screen.width} pixels`).toEqual([]);
-    if (folder === undefined || name.startsWith("manual-")) continue;
-    for (const colorScheme of ["dark", "light"] as const) {
-      await page.emulateMedia({ colorScheme });
-      await page.screenshot({ path: join(folder, `${name}-${screen.width}-${colorScheme}.png`) });
-    }
-  }
-}
 
 test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000 }, async (context) => {
   const page = await openPage(context, { mayFail: true });
@@ -53,19 +31,19 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
 
   const visit = async (name: string, route: Partial<Route>, text: string | RegExp): Promise<void> => {
     await page.goto(`${member.clientUrl}/${writeRoute(route)}`);
-    await check(page, name, text);
+    await checkLayout(page, name, text);
   };
   const click = (name: string | RegExp): Promise<void> => page.getByRole("button", { name }).first().click();
   const open = async (name: string, button: string | RegExp, text: string | RegExp): Promise<void> => {
     await click(button);
     for (const summary of await page.locator("summary").all()) await summary.click();
-    await check(page, name, text);
+    await checkLayout(page, name, text);
     await click("Close");
   };
 
   await page.goto(member.clientUrl);
   await click("Log in");
-  await check(page, "login", "asks for a token");
+  await checkLayout(page, "login", "asks for a token");
   await page.getByLabel("Token", { exact: true }).fill(cluster.token!);
   await click("Log in");
   await expectShown(page.getByText("1 of 10 up"));
@@ -80,7 +58,7 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
   await open("machine-drain", "Drain the machine", "will have no instance that is up");
   await visit("history", { page: "history" }, "not renewed");
   await page.getByLabel("Which events").selectOption("All events");
-  await check(page, "history-all", "registered");
+  await checkLayout(page, "history-all", "registered");
   await visit("keys", { page: "keys", item: ["consul"], search: "config/" }, "ads-api/");
   await visit(
     "folder",
@@ -107,7 +85,7 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
   );
   await expectShown(page.getByText("Invalid YAML"));
   await click("Publish");
-  await check(page, "conflict", "Their change");
+  await checkLayout(page, "conflict", "Their change");
   await click("Close");
   await visit("cluster", { page: "cluster" }, "@anonymous");
   await open("transfer", "Make leader", "Leadership transfer");
@@ -122,7 +100,7 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
   await open("secret", "Rotate", "Copy it now");
   await visit("audit", { page: "audit" }, "token.rotate");
   await page.keyboard.press("?");
-  await check(page, "shortcuts", "Keyboard shortcuts");
+  await checkLayout(page, "shortcuts", "Keyboard shortcuts");
   await click("Close");
   await visit("first-steps", { namespace: "empty" }, "Register your first instance");
   await visit("manual", { page: "manual" }, "Rollcall manual");
@@ -132,11 +110,11 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
     const name = file.replace(/\.md$/, "");
     await page.goto(`${member.clientUrl}/${writeRoute({ page: "manual", item: [name] })}`);
     await expectShown(page.locator(`.contents [aria-current][href$="/${name}"]`));
-    await check(page, `manual-${name}`, "Manual");
+    await checkLayout(page, `manual-${name}`, "Manual");
   }
   await visit("services-again", {}, "payment-gateway");
   for (const one of cluster.members) await one.kill();
-  await check(page, "banner", "Look at another member");
+  await checkLayout(page, "banner", "Look at another member");
 });
 
 test("the check finds a version below its row, a key over its value, and a zone and a name that are cut off", async (context) => {

@@ -1,6 +1,29 @@
 /** Finds text that overlaps other text, is cut off, or leaves its box. With a dialog open, it looks only there. */
 
+import { join } from "node:path";
 import type { Page } from "playwright-core";
+import { expect } from "vitest";
+import { expectShown } from "./browser.ts";
+
+export const screens = [
+  { width: 1440, height: 900 },
+  { width: 390, height: 844 },
+];
+
+/** Waits for the text, and then checks both widths. With CONSOLE_PICTURES=FOLDER it also takes pictures. */
+export async function checkLayout(page: Page, name: string, text: string | RegExp): Promise<void> {
+  await expectShown(page.getByText(text).filter({ visible: true }).first());
+  const folder = process.env["CONSOLE_PICTURES"];
+  for (const screen of screens.toReversed()) {
+    await page.setViewportSize(screen);
+    expect.soft(await layoutFaults(page), `${name} at ${screen.width} pixels`).toEqual([]);
+    if (folder === undefined || name.startsWith("manual-")) continue;
+    for (const colorScheme of ["dark", "light"] as const) {
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: join(folder, `${name}-${screen.width}-${colorScheme}.png`) });
+    }
+  }
+}
 
 /** One line for each fault. */
 export function layoutFaults(page: Page): Promise<string[]> {

@@ -1,46 +1,18 @@
-import { createServer, request } from "node:http";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { serve } from "../protocols/native/harness.ts";
 import { expectShown, openPage, useBrowser } from "./browser.ts";
+import { startProxy } from "./proxy.ts";
 
 useBrowser();
-
-/**
- * Passes requests on to this port, with the path and the Host that `change` gives. Resolves with the port of the proxy.
- */
-async function proxyTo(
-  port: number,
-  change: (path: string, host: string) => { readonly path: string; readonly host: string } | null,
-): Promise<number> {
-  const proxy = createServer((incoming, outgoing) => {
-    const { method, headers, url = "" } = incoming;
-    const changed = change(url, headers.host ?? "");
-    if (changed === null) return void outgoing.setHeader("Content-Type", "text/html").end("<p>Hello</p>");
-    const { path, host } = changed;
-    const passedOn = request({ port, method, path, headers: { ...headers, host } }, (answer) => {
-      outgoing.writeHead(answer.statusCode ?? 0, answer.headers);
-      answer.pipe(outgoing);
-    });
-    passedOn.on("error", () => outgoing.destroy());
-    incoming.pipe(passedOn);
-  });
-  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => {
-    proxy.closeAllConnections();
-    proxy.close();
-  });
-  return (proxy.address() as AddressInfo).port;
-}
 
 test("the console works below a path of a proxy, over http and with another host name", async (context) => {
   const page = await openPage(context, { mayFail: true });
   const { port, register } = await serve({ allowedHosts: ["registry.test"] });
   await register("a1");
   // It has a Host of its own, as nginx does.
-  const proxy = await proxyTo(port, (path) =>
+  const proxy = await startProxy(({ url: path = "" }) =>
     path.startsWith("/registry/")
-      ? { path: path.slice("/registry".length), host: `127.0.0.1:${port}` }
+      ? { port, path: path.slice("/registry".length), host: `127.0.0.1:${port}` }
       : null,
   );
   const url = `http://registry.test:${proxy}/registry`;
@@ -60,7 +32,7 @@ test("a page whose host name suddenly leads to a member (DNS rebinding) cannot u
   const page = await openPage(context, { mayFail: true });
   const { port } = await serve();
   // The first answer is the page of the attacker. After that, the same name leads to the member.
-  const attacker = await proxyTo(port, (path, host) => (path === "/" ? null : { path, host }));
+  const attacker = await startProxy(({ url: path = "" }) => (path === "/" ? null : { port, path }));
   await page.goto(`http://attacker.test:${attacker}/`);
   const statuses = await page.evaluate(async () => {
     const headers = { "Accept-Language": "", "User-Agent": "curl/8.0" };
