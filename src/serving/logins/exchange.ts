@@ -8,7 +8,8 @@ import type { IssuerSettings } from "../../base/lib/issuer.ts";
 import { loginPrefix } from "../../base/lib/person.ts";
 import type { Caller, Core, WriteLimits } from "../contract.ts";
 import { RefusalLog } from "../refusals.ts";
-import type * as Libraries from "./libraries.ts";
+import type { Issuer } from "./issuer.ts";
+import type { Libraries } from "./libraries.ts";
 import { matchingRules, personIn, type Claims } from "./rules.ts";
 import type { SignInResult } from "./sign-in.ts";
 
@@ -20,10 +21,8 @@ export type LoginRequest = ({ readonly jwt: string } | { readonly signIn: SignIn
   readonly token?: string | undefined;
 };
 
-type Issuer = Libraries.Issuer;
-
 interface Loaded {
-  readonly libraries: typeof Libraries;
+  readonly libraries: Libraries;
   readonly issuers: readonly Issuer[];
 }
 
@@ -137,7 +136,7 @@ export class LoginExchange {
 
   /** An unchanged issuer keeps the keys that it has fetched. */
   async #load(all: readonly IssuerSettings[], before: readonly Issuer[]): Promise<Loaded> {
-    const libraries = await import("./libraries.ts");
+    const { libraries } = await import("./libraries.ts");
     const issuers = all.map(
       (settings) =>
         before.find((known) => isDeepStrictEqual(known.settings, settings)) ?? new libraries.Issuer(settings),

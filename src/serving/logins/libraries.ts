@@ -1,4 +1,8 @@
 /** The code that needs `jose` and `openid-client`, for one `import()`. */
 
-export { Issuer, issuerOf } from "./issuer.ts";
-export { beginSignIn, finishSignIn } from "./sign-in.ts";
+import { Issuer, issuerOf } from "./issuer.ts";
+import { beginSignIn, finishSignIn } from "./sign-in.ts";
+
+export const libraries = { Issuer, issuerOf, beginSignIn, finishSignIn };
+
+export type Libraries = typeof libraries;
