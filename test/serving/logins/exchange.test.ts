@@ -130,9 +130,8 @@ test.each<[object, Record<string, unknown>, string | null]>([
   const { issuer, exchange, configure } = await withIssuer();
   configure(issuer.entry({ rules: [{ when: [condition], token: "shop" }] }));
   const { status, json } = await exchange(await issuer.jwt(claims));
-  expect([status, json.detail]).toEqual(
-    says === null ? [201, undefined] : [403, expect.stringContaining(says)],
-  );
+  expect(status).toBe(says === null ? 201 : 403);
+  expect(json.detail ?? json.token).toContain(says ?? "shop");
 });
 
 test("all conditions of a rule must hold, and a person chooses among the rules that match", async () => {
