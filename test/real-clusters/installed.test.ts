@@ -93,7 +93,8 @@ async function removeKnownFailures(): Promise<void> {
   await run("git", ["commit", "--quiet", "--message", "test: remove the known failures"], clone);
 }
 
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+// It holds several installations, which a busy disk needs minutes to delete.
+afterAll(() => rmSync(folder, { recursive: true, force: true }), 300_000);
 
 test("a cluster starts, is used with the command and the client, and starts again with its data", async () => {
   const base = await freePortRun([1, 2, 3, 101, 102, 103]);
