@@ -77,7 +77,10 @@ function compare(left: readonly number[], right: readonly number[]): number {
 
 /** Says why a command has no response yet. Each member gets `waitMs`. */
 export async function whyNoResponse(connection: Connection, waitMs: number): Promise<string> {
-  const problems = problemsOf(await survey(connection, waitMs));
+  const seen = await survey(connection, waitMs);
+  // A member that wants a token has responded, and the waiting command may need none: `login` has no token yet.
+  const wantsToken = seen.views.some((view) => view.cluster === null && view.status === 401);
+  const problems = wantsToken ? [] : problemsOf(seen);
   const why = problems.map(({ problem }) => problem).join("\n");
   return `No answer yet; waiting up to ${connection.timeoutMs / 1_000} s (--timeout).${why === "" ? "" : `\n${why}`}`;
 }

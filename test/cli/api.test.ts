@@ -161,6 +161,17 @@ test("a command that gets no answer says what is wrong while it waits", async ()
   expect(noted).toMatch(/^No answer yet; waiting up to 2 s .*\nNo member answers .*accepts connections, but/);
 });
 
+test("a slow command does not say that no member answers, when a member only wants a token", async () => {
+  const { url } = await fakeApi((question) =>
+    question === "GET /v1/sign-in"
+      ? { instead: "hang" }
+      : { status: 401, body: { detail: "Send `Authorization: Bearer TOKEN`." } },
+  );
+  const { noted } = await rollcall("login", "-s", url, "--timeout", "2s");
+  expect(noted).toContain("No answer yet");
+  expect(noted).not.toContain("needs a token");
+});
+
 test("a command that asks for several things says once why it waits", async () => {
   const { url } = await fakeApi(() => ({ instead: "hang" }));
   const { noted } = await onFakeClock("explain", "web", "-s", url, "--timeout", "2s");
