@@ -25,7 +25,11 @@ export async function signIn(api: Api, options: SignInOptions): Promise<Json<"ne
   const server = await listen(options.port);
   try {
     const redirectUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}/callback`;
-    const { url, pending } = await api.write<Json<"signIn">>("POST", "/v1/sign-in", { issuer, redirectUrl });
+    // Repeats at a slow issuer would use up the timeout, and hide the member's reason.
+    const { url, pending } = await api.writeOnce<Json<"signIn">>("POST", "/v1/sign-in", {
+      issuer,
+      redirectUrl,
+    });
     const returned = returnOfBrowser(server, pending.state);
     note(`Sign in at this address, with a browser on this machine:\n${url}`);
     if (options.browser) openBrowser(url);

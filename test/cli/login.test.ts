@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
+import { LoginExchange } from "../../src/serving/logins/exchange.ts";
 import { withIssuer, type WithIssuer } from "../serving/logins/harness.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { rollcall, type Ended } from "./commands.ts";
@@ -68,6 +69,17 @@ test("a person signs in with a browser, and a request with another state is igno
   const world = await withIssuer();
   expect((await signIn(world)).printed).toContain("ada@example.com is logged in as shop");
   expect((await rollcall("services", "-s", world.url)).status).toBe(0);
+});
+
+test("login names an issuer that fails, and does not ask the member again", async () => {
+  const world = await withIssuer();
+  world.issuer.override = (_request, response) => void response.writeHead(502).end();
+  world.configure(world.issuer.entry({ nameClaim: "sub" }));
+  const exchange = world.core.shared(LoginExchange);
+  const asked = [vi.spyOn(exchange, "logIn"), vi.spyOn(exchange, "beginSignIn")];
+  for (const ended of [await logIn(world), await rollcall("login", "--no-browser", "-s", world.url)])
+    expect(ended).toMatchObject({ status: 5, noted: expect.stringContaining("status 502") });
+  for (const spy of asked) expect(spy).toHaveBeenCalledOnce();
 });
 
 test("an administrator lists logins and ends those of one person, who is told to log in again", async () => {

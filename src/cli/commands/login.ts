@@ -65,7 +65,8 @@ async function exchange(api: Api, file: string, token: string | undefined): Prom
       exitCodes.failed,
       `${file === "-" ? "Standard input" : file} is empty. It must hold a JWT.`,
     );
-  return api.write("POST", "/v1/login", { jwt, token });
+  // Each repeat would make another login.
+  return api.writeOnce("POST", "/v1/login", { jwt, token });
 }
 
 const help = `
