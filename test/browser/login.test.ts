@@ -121,7 +121,7 @@ test("a person signs in at three members, drains an instance, and is named in it
 test("a person whom no rule admits is told which claim did not match", async (context) => {
   const { page, url, logins } = await setUp(context);
   await signIn(page, "stranger");
-  await expectNotice(page, 'admits corp:stranger: the claim "groups" does not match');
+  await expectNotice(page, '(corp:stranger): the claim "groups" does not match');
   await checkLayout(page, "sign-in-refused", "Sign in with corp");
   await expectAccessible(page);
   expect([page.url(), await keptInTab(page), await logins()]).toEqual([url + servicePage, [], []]);

@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { LookupFunction } from "node:net";
+import { connectionFailure, unknownAuthority } from "../../base/lib/connection-failure.ts";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isSafeIssuerUrl, type IssuerSettings } from "../../base/lib/issuer.ts";
@@ -52,12 +53,12 @@ export async function askIssuer(
       throw new Error(`status ${status}`);
     return new Response(bytes.toString(), { status, headers: { "content-type": type } });
   } catch (error) {
-    const { message, code } = error as NodeJS.ErrnoException;
     const why = options.signal.aborted
       ? `no response in ${issuerLimits.timeoutMs / 1_000} s`
-      : message || code;
+      : connectionFailure(error);
+    const remedy = why === unknownAuthority ? ": name it in caFile" : "";
     // Without a cause, because `issuerUnavailable` reports the innermost message.
-    throw new Error(`${url}: ${why}`);
+    throw new Error(`${url}: ${why}${remedy}`);
   }
 }
 

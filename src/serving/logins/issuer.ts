@@ -149,18 +149,19 @@ function remoteKeys(settings: IssuerSettings, url: string): RemoteJWKSet {
 }
 
 async function discover(settings: IssuerSettings): Promise<openId.ServerMetadata> {
-  const configuration = await openId.discovery(
-    new URL(settings.issuer),
-    settings.audience,
-    undefined,
-    undefined,
-    {
-      [openId.customFetch]: (url, request) => askIssuer(settings, url, request),
-      // `askIssuer` allows plain HTTP only on loopback.
-      execute: [openId.allowInsecureRequests],
-    },
+  // With this address the library does not compare the issuer. Its own refusal names neither value.
+  const address = `${settings.issuer.replace(/\/$/, "")}/.well-known/openid-configuration`;
+  const configuration = await openId.discovery(new URL(address), settings.audience, undefined, undefined, {
+    [openId.customFetch]: (url, request) => askIssuer(settings, url, request),
+    // `askIssuer` allows plain HTTP only on loopback.
+    execute: [openId.allowInsecureRequests],
+  });
+  const metadata = configuration.serverMetadata();
+  if (metadata.issuer === settings.issuer) return metadata;
+  const found = JSON.stringify(shorten(200, metadata.issuer));
+  throw new Error(
+    `its discovery document has the issuer ${found}, and the token file has "${settings.issuer}"`,
   );
-  return configuration.serverMetadata();
 }
 
 const expired = 'its claim "exp" is in the past';

@@ -32,9 +32,11 @@ export function matchingRules(claims: Claims, issuer: IssuerSettings, person: Pe
     return matching.filter(({ token }, i) => matching.findIndex((rule) => rule.token === token) === i);
   // Without the values of the rules, which are nobody's business who has no access.
   const reasons = new Set(failed.map((condition) => failureInWords(claims, condition!)));
+  // At many issuers `sub` is a random id, by which an administrator does not know the person.
+  const who = person.name === person.id ? person.id : `${person.name} (${person.id})`;
   throw new RollcallError(
     "forbidden",
-    `No rule of the issuer "${issuer.name}" admits ${person.id}: ${[...reasons].join("; ")}. Ask an administrator for access.`,
+    `No rule of the issuer "${issuer.name}" admits ${who}: ${[...reasons].join("; ")}. Ask an administrator for access.`,
   );
 }
 

@@ -16,6 +16,9 @@ export type SignInResult = Json<"signIn">["pending"] & { readonly response: stri
 /** Where `rollcall login` listens (RFC 8252, 7.3). */
 const loopbackUrl = /^http:\/\/127\.0\.0\.1:[1-9]\d{0,4}\/callback$/;
 
+/** The issuer refuses this member, so signing in again does not help (RFC 6749, 5.2). Keycloak sends the second one. */
+const clientErrors = ["invalid_client", "unauthorized_client"];
+
 export async function beginSignIn(issuer: Issuer, redirectUrl: string): Promise<Json<"signIn">> {
   const { name, signIn } = issuer.settings;
   mustBeOwnAddress(issuer, redirectUrl);
@@ -57,6 +60,10 @@ export async function finishSignIn(issuer: Issuer, result: SignInResult): Promis
     return (await openId.authorizationCodeGrant(client, arrivedAt, checks)).id_token!;
   } catch (error) {
     if (error instanceof Error && error.cause instanceof RollcallError) throw error.cause;
+    if (error instanceof openId.ResponseBodyError && clientErrors.includes(error.error)) {
+      const why = `${shorten(300, failureInWords(error))}. Check signIn.clientSecretFile in the token file`;
+      throw issuerUnavailable(issuer.settings, new Error(why));
+    }
     throw new RollcallError(
       "unauthenticated",
       `The sign-in failed: ${shorten(300, failureInWords(error))}. Sign in again.`,

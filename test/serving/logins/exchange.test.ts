@@ -192,13 +192,21 @@ test("an issuer that is down at the start is logged, and tried again at the next
   expect((await exchange(await issuer.jwt())).status).toBe(201);
 });
 
+test("an issuer that differs from its discovery document is logged with both values", async () => {
+  const { issuer, configure, logged } = await withIssuer();
+  configure(issuer.entry({ issuer: `${issuer.url}/` }));
+  await expect
+    .poll(() => logged.find(({ line }) => line === "issuer cannot be used")?.["reason"])
+    .toContain(`has the issuer "${issuer.url}", and the token file has "${issuer.url}/"`);
+});
+
 test("an issuer with TLS needs a trusted certificate", async () => {
   const certificates = certificatesFor("issuer");
   const { issuer, exchange, configure } = await withIssuer(
     await TestIssuer.start({ tls: certificates.of("issuer") }),
   );
   const { status, json } = await exchange(await issuer.jwt());
-  expect([status, json.detail]).toEqual([503, expect.stringContaining("certificate")]);
+  expect([status, json.detail]).toEqual([503, expect.stringContaining("unknown CA: name it in caFile")]);
   configure(issuer.entry({ caFile: certificates.file("ca.crt") }));
   expect((await exchange(await issuer.jwt())).status).toBe(201);
 });

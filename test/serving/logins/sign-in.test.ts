@@ -66,7 +66,8 @@ test("a code works once, and no log line has a secret of the sign-in", async () 
 test("a person whom no rule admits gets no login", async () => {
   const world = await withIssuer();
   const { status, json } = await finish(world, await signIn(world, "stranger"));
-  expect([status, json.detail]).toEqual([403, expect.stringContaining('the claim "groups" does not match')]);
+  const says = 'stranger@example.com (corp:stranger): the claim "groups" does not match';
+  expect([status, json.detail]).toEqual([403, expect.stringContaining(says)]);
 });
 
 test("the browser is sent back only to a configured console, or to the command line", async () => {
@@ -98,7 +99,8 @@ test("a confidential client shows its secret to the issuer", async ({ onTestFini
   const world = await withIssuer(await TestIssuer.start({ clientSecret }));
   world.configure(world.issuer.entry({ signIn: { clientSecretFile } }));
   writeFileSync(clientSecretFile, "outdated\n");
-  expect((await finish(world, await signIn(world))).json.detail).toContain("invalid_client");
+  const { status, json } = await finish(world, await signIn(world));
+  expect([status, json.detail]).toEqual([503, expect.stringMatching(/invalid_client.*clientSecretFile/)]);
   writeFileSync(clientSecretFile, `${clientSecret}\r\n`);
   expect((await finish(world, await signIn(world))).status).toBe(201);
   expect(JSON.stringify(world.logged)).not.toMatch(/s3cret|outdated/);
