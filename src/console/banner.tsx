@@ -8,7 +8,9 @@ import { Mark } from "./marks.tsx";
 export function Banner({ app }: { readonly app: App }) {
   const { cluster, trouble } = app.live;
   const verdict = problemsOfCluster(app.live).find(isForBanner);
-  if (verdict === undefined && (trouble === null || !isPersistent(trouble))) return <div role="status" />;
+  // The login page says how to get access.
+  const isRefused = trouble !== null && isPersistent(trouble) && trouble.error.code !== "unauthenticated";
+  if (verdict === undefined && !isRefused) return <div role="status" />;
   return (
     <div role="status">
       {/* A screen reader would repeat the countdown of a hold every second. */}

@@ -127,6 +127,16 @@ test("a person whom no rule admits is told which claim did not match", async (co
   expect([page.url(), await keptInTab(page), await logins()]).toEqual([url + servicePage, [], []]);
 });
 
+test("a person who waits at the login page is not told to send a header", async (context) => {
+  const { page } = await setUp(context);
+  await signIn(page, "stranger");
+  await expectShown(page.getByRole("button", { name: "Sign in with corp" }));
+  await page.clock.setFixedTime(Date.now() + 60_000);
+  await click(page, "Dismiss");
+  await page.getByRole("button", { name: "Dismiss" }).waitFor({ state: "detached" });
+  expect(await page.getByText("Authorization: Bearer").count()).toBe(0);
+});
+
 test("the refusal of an issuer is shown as text", async (context) => {
   const { page, url, issuer } = await setUp(context);
   await click(page, "Sign in with corp");
