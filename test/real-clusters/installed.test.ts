@@ -69,6 +69,9 @@ async function install(): Promise<void> {
   await run("cp", ["-a", join(root, "node_modules/."), join(clone, "node_modules")], folder);
   utimesSync(join(clone, "package-lock.json"), 0, 0);
   await removeKnownFailures();
+  // The README unpacks an archive in the checkout.
+  mkdirSync(join(clone, "rollcall-unpacked"));
+  writeFileSync(join(clone, "rollcall-unpacked/README.md"), "");
   await run("./scripts/release", [version, "--tested", "--no-image", "--one-archive"], clone);
 
   mkdirSync(app);
@@ -383,10 +386,12 @@ test("a stack trace of the built program names functions, and with source maps t
   expect(await traceWith("--enable-source-maps")).toMatch(/node_modules\/rollcall\/src\/cli\/output\.ts:\d+/);
 });
 
-test("there are no tests and no second Node in it, and the README's links lead to files of the package", () => {
+test("there are no tests, no unpacked archive and no second Node in it, and the README's links lead to files of the package", () => {
   const files = readdirSync(join(app, "node_modules"), { recursive: true, encoding: "utf8" });
   expect(
-    files.filter((file) => /^rollcall\/(?!node_modules\/).*\.test\.ts$|\/bin\/node$/.test(file)),
+    files.filter((file) =>
+      /^rollcall\/(?!node_modules\/).*\.test\.ts$|rollcall-unpacked|\/bin\/node$/.test(file),
+    ),
   ).toEqual([]);
   const readme = readFileSync(join(installed, "README.md"), "utf8");
   const links = [...readme.matchAll(/\]\((?!\w+:|#)([^)#\s]+)/g)].map(([, link = ""]) => link);
