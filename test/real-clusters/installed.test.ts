@@ -374,6 +374,8 @@ test("the archive runs dev, serve and agent without Node on the path, also after
   expect(await exported.text()).toContain("PK\u0005\u0006");
   const filtered = await fetch(`http://${at(5)}/v1/agent/services?filter=Service matches "^d"`);
   expect(await filtered.json()).toMatchObject({ db: { Port: 5432 } });
+  const missing = await fetch(`http://${at(2)}`, { headers: { accept: "text/html" } });
+  expect(await missing.text()).toContain("Restart the member");
 });
 
 test("a stack trace of the built program names functions, and with source maps the lines of src/", async () => {

@@ -10,6 +10,7 @@ import { Router } from "express";
 import { LRUCache } from "lru-cache";
 import { packageRoot } from "../../../base/config/package.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
+import { isCheckout } from "../../../base/lib/own-command.ts";
 import { linkedFrom } from "./page-links.ts";
 
 /** With the page, and its files in a folder `console`. The same place in a checkout and in the package. */
@@ -41,7 +42,7 @@ consoleRouter.get("/", async (request, response) => {
       "not_found",
       "There is no endpoint /. Browsers get the console here. /docs shows every endpoint.",
     );
-  const page = (await files.fetch("index.html"))?.plain.toString() ?? notBuilt;
+  const page = (await files.fetch("index.html"))?.plain.toString() ?? missingPage;
   response.set(pageHeaders).send(linkedFrom(request, page));
 });
 
@@ -55,9 +56,14 @@ consoleRouter.get("/console/:file", async (request, response) => {
   else response.set("Content-Encoding", "gzip").send(found.compressed);
 });
 
-const notBuilt = `<!doctype html><html lang="en"><title>Rollcall</title>
-<h1>The console is not built yet</h1>
-<p>This member runs from a checkout. Run <code>./scripts/build-console</code> there, and load this page again.</p>
+const whyMissing = isCheckout
+  ? `<h1>The console is not built yet</h1>
+<p>This member runs from a checkout. Run <code>./scripts/build-console</code> there, and load this page again.</p>`
+  : `<h1>The console's files are missing</h1>
+<p>An upgrade may have removed the folder from which this member was started. Restart the member, or open another one.</p>`;
+
+const missingPage = `<!doctype html><html lang="en"><title>Rollcall</title>
+${whyMissing}
 <p>The HTTP API works without it: <a href="./docs">/docs</a></p></html>
 `;
 
