@@ -1,7 +1,7 @@
 // One member with very many watches, each of a service of its own, and thousands of changes a second spread over them.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { openFilesMax } from "../../../../src/member/open-files.ts";
+import { connectionsWithin, openFilesMax } from "../../../../src/member/open-files.ts";
 import { BenchCluster, residentBytes, toMiB } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { cpuMsOf } from "../rounds.ts";
@@ -10,17 +10,16 @@ import { WatchConnection } from "./watch-connection.ts";
 
 const changesPerSecond = 10_000;
 const perBatch = 1_000;
-/** What a process with many connections needs besides them. */
-const otherFiles = 2_000;
+/** With few files, a member keeps most of them for watches if it is asked for very many. */
+const watchesMax = 1_000_000;
 /** How many watches connect at a time. */
 const connecting = 500;
 
 export async function streams(asked: number, seconds: number): Promise<boolean> {
   const filesMax = openFilesMax();
-  const count = Math.min(asked, filesMax - otherFiles);
+  const count = Math.min(asked, connectionsWithin(filesMax, watchesMax).watches);
   if (count < asked) console.log(`only ${count} of ${asked} watches fit: \`ulimit -n\` is ${filesMax}`);
-  // With few files, a member keeps most of them for watches if it is asked for very many.
-  const cluster = await BenchCluster.start({ members: 1, flags: { "watches-max": "1000000" } });
+  const cluster = await BenchCluster.start({ members: 1, flags: { "watches-max": String(watchesMax) } });
   const [member] = cluster.members;
   if (member === undefined) throw new Error("there is one member");
   const pool = new Pool(member.clientUrl, 4);
