@@ -15,6 +15,9 @@ vi.mock("../../src/client/timers.ts", async (original) => ({
   now: () => performance.now(),
 }));
 
+// Otherwise the library takes the difference to the fake clock for a suspended machine, and ends its timeouts early.
+vi.mock("node:os", async (original) => ({ ...(await original()), uptime: () => performance.now() / 1_000 }));
+
 /** Runs a command on a fake clock, which stands still while the command loads code. */
 async function onFakeClock(...args: readonly string[]): Promise<Ended> {
   stopClock();
@@ -167,7 +170,7 @@ test("a slow command does not say that no member answers, when a member only wan
       ? { instead: "hang" }
       : { status: 401, body: { detail: "Send `Authorization: Bearer TOKEN`." } },
   );
-  const { noted } = await rollcall("login", "-s", url, "--timeout", "2s");
+  const { noted } = await onFakeClock("login", "-s", url, "--timeout", "2s");
   expect(noted).toContain("No answer yet");
   expect(noted).not.toContain("needs a token");
 });
