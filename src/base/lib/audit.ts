@@ -1,6 +1,6 @@
 /** What the audit trail records, for members, the command line and the console. */
 
-import { exactTime } from "./in-words.ts";
+import { exactTime, toTheSecond } from "./in-words.ts";
 
 export const auditKinds = [
   "keys",
@@ -64,6 +64,6 @@ export function detailInWords(entry: {
   const detail = /^(token|login)\./.test(action)
     ? entry.detail.replace(/(?<=expires after |overlap )(\d+) ms/, (_, ms: string) => exactTime(Number(ms)))
     : entry.detail;
-  const repeats = count > 1 ? `${count} times since ${firstAt.replace(/\.\d+Z$/, "Z")}` : "";
+  const repeats = count > 1 ? `${count} times since ${toTheSecond(firstAt)}` : "";
   return [detail, repeats].filter((one) => one !== "").join("; ");
 }

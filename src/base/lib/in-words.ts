@@ -37,3 +37,8 @@ export function bytesInWords(bytes: number): string {
   const number = bytes / 1024 ** power;
   return `${number < 10 ? Math.round(number * 10) / 10 : Math.round(number)} ${units[power]}`;
 }
+
+/** An ISO 8601 time without its milliseconds. */
+export function toTheSecond(isoTime: string): string {
+  return isoTime.replace(/\.\d+Z$/, "Z");
+}

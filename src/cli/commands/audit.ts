@@ -1,4 +1,5 @@
 import { Option, type Command } from "commander";
+import { toTheSecond } from "../../base/lib/in-words.ts";
 import type { AuditEntry, Json } from "../../api/types.ts";
 import { queryString } from "../../client/paths.ts";
 import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
@@ -34,7 +35,7 @@ export function define(command: Command): void {
       printTable({
         rows: entries,
         columns: [
-          { title: "TIME", of: ({ at }) => at.replace(/\.\d+Z$/, "Z") },
+          { title: "TIME", of: ({ at }) => toTheSecond(at) },
           { title: "ACTION", of: ({ action }) => action },
           { title: "SUBJECT", of: (entry) => entry.subject, isName: true },
           { title: "BY", of: ({ by, person }) => authorInWords(by, person) },

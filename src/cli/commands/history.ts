@@ -1,5 +1,5 @@
 import type { HistoryEventJson, Json, RecentEvent } from "../../api/types.ts";
-import { timeInWords } from "../../base/lib/in-words.ts";
+import { timeInWords, toTheSecond } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
@@ -82,7 +82,7 @@ async function read(
 }
 
 const columns: readonly Column<HistoryEventJson>[] = [
-  { title: "TIME", of: ({ at }) => at.replace(/\.\d+Z$/, "Z") },
+  { title: "TIME", of: ({ at }) => toTheSecond(at) },
   { title: "AGE", of: ({ at }) => timeInWords(Date.now() - Date.parse(at)) },
   { title: "EVENT", of: ({ type }) => type },
   { title: "INSTANCE", of: instanceIn, isName: true },

@@ -1,4 +1,5 @@
 import { Option, type Command } from "commander";
+import { toTheSecond } from "../../base/lib/in-words.ts";
 import type { Json } from "../../api/types.ts";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -49,11 +50,9 @@ export function define(command: Command): void {
       if (command.optsWithGlobals<GlobalOptions>().token !== undefined)
         note("warning: commands use this login only without --token and ROLLCALL_TOKEN.");
       const { person, token, expiresAt } = login;
-      printDone(
-        `${person.name} is logged in as ${token} until ${expiresAt.replace(".000Z", "Z")}.`,
-        described,
-        [person.id],
-      );
+      printDone(`${person.name} is logged in as ${token} until ${toTheSecond(expiresAt)}.`, described, [
+        person.id,
+      ]);
     });
 }
 

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { toTheSecond } from "../../base/lib/in-words.ts";
 import type { Json } from "../../api/types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Api } from "../api.ts";
@@ -21,8 +22,8 @@ export function define(logins: Command): void {
         columns: [
           { title: "PERSON", of: (login) => login.person.name },
           { title: "TOKEN", of: ({ token }) => token },
-          { title: "SINCE", of: ({ createdAt }) => inSeconds(createdAt) },
-          { title: "EXPIRES", of: ({ expiresAt }) => inSeconds(expiresAt) },
+          { title: "SINCE", of: ({ createdAt }) => toTheSecond(createdAt) },
+          { title: "EXPIRES", of: ({ expiresAt }) => toTheSecond(expiresAt) },
           { title: "ID", of: (login) => login.person.id, isName: true },
         ],
         json: rows,
@@ -56,10 +57,6 @@ async function idOf(api: Api, person: string): Promise<string> {
     exitCodes.conflict,
     `Several people have this name. Give an id: ${ids.join(", ")}.`,
   );
-}
-
-function inSeconds(time: string): string {
-  return time.replace(/\.\d+Z$/, "Z");
 }
 
 const help = `

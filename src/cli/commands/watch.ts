@@ -1,3 +1,4 @@
+import { toTheSecond } from "../../base/lib/in-words.ts";
 import type { InstanceJson } from "../../api/types.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { remarkOn } from "../../api/diagnosis/service.ts";
@@ -73,7 +74,7 @@ function changeOf(what: string, instance: Instance): Change {
 
 /** Each line is printed as it arrives, so the columns have fixed widths. */
 const columns: readonly Column<Change>[] = [
-  { title: "TIME", of: () => new Date().toISOString().replace(/\.\d+Z$/, "Z") },
+  { title: "TIME", of: () => toTheSecond(new Date().toISOString()) },
   { title: "EVENT", of: ({ what }) => what.padEnd("deregistered".length) },
   { title: "INSTANCE", of: ({ name }) => name, isName: true },
   { title: "ADDRESS", of: ({ instance }) => instance && hostAndPort(instance) },
