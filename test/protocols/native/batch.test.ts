@@ -97,3 +97,20 @@ test("a batch whose results repeat a large instance too often is refused before 
   expect(await statusOf(...patches)).toBe(413);
   expect(member.registry.revision).toBe(revision);
 });
+
+test("a batch whose results have too many large instances is refused before it writes (long)", async () => {
+  const { ask, member } = await serve();
+  const tags = Array.from({ length: 8 }, (_, i) => String(i).repeat(16_000));
+  const keys = Array.from({ length: 280 }, (_, i) => ({ service: `s${i}`, id: "large" }));
+  const statusOf = async (operations: object[]) =>
+    (await ask("POST", "/v1/batch", { body: { operations } })).status;
+  for (let from = 0; from < keys.length; from += 20) {
+    const some = keys.slice(from, from + 20);
+    expect(await statusOf(some.map((key) => ({ op: "register", ...key, host: "h", port: 1, tags })))).toBe(
+      200,
+    );
+  }
+  const { revision } = member.registry;
+  expect(await statusOf(keys.map((key) => ({ op: "patch", ...key, weight: 2 })))).toBe(413);
+  expect(member.registry.revision).toBe(revision);
+});

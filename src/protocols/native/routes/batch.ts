@@ -46,6 +46,11 @@ function checkResponseSize(caller: Caller, operations: readonly Operation[]): vo
   const byInstance = Map.groupBy(shown, ({ namespace, service, id }) => `${namespace}\n${service}\n${id}`);
   for (const writes of byInstance.values()) {
     let bytes = storedBytes(caller, writes[0]!);
+    // The usual case. Counting it by field took a tenth of the time of a batch of registrations.
+    if (writes.length === 1) {
+      budget.returned(bytes + JSON.stringify(writes[0]).length);
+      continue;
+    }
     // The batch itself may enlarge the instance. Each field and each key of metadata counts with its largest value.
     const sizes = new Map<string, number>();
     for (const { metadata, ...fields } of writes) {
