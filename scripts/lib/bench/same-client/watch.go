@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -63,29 +64,50 @@ func watchEtcd(ctx context.Context, endpoint, service string, changed func()) er
 	return nil
 }
 
+// watchRollcall resumes when the member asks for it, which a member with more than its share of clients does.
 func watchRollcall(ctx context.Context, endpoint, service string, changed func()) error {
-	request, err := http.NewRequestWithContext(ctx, "GET", "http://"+endpoint+"/v1/watch?service="+service, nil)
+	url := "http://" + endpoint + "/v1/watch?service=" + service
+	body, err := openWatch(ctx, url)
 	if err != nil {
 		return err
+	}
+	lines := bufio.NewScanner(body)
+	for !strings.Contains(lines.Text(), `"type":"snapshot"`) {
+		if !lines.Scan() {
+			return fmt.Errorf("the watch ended before its snapshot: %v", lines.Err())
+		}
+	}
+	go func() {
+		for lines.Scan() {
+			var revision int
+			if strings.Contains(lines.Text(), `"type":"put"`) {
+				changed()
+			} else if _, err := fmt.Sscanf(lines.Text(), `{"type":"goaway","revision":%d`, &revision); err == nil {
+				body.Close()
+				if body, err = openWatch(ctx, fmt.Sprintf("%s&afterRevision=%d", url, revision)); err != nil {
+					return
+				}
+				lines = bufio.NewScanner(body)
+			}
+		}
+		body.Close()
+	}()
+	return nil
+}
+
+func openWatch(ctx context.Context, url string) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, "GET", url, nil)
+	if err != nil {
+		return nil, err
 	}
 	request.Header.Set("Accept", "application/x-ndjson")
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	lines := bufio.NewScanner(response.Body)
-	for !strings.Contains(lines.Text(), `"type":"snapshot"`) {
-		if !lines.Scan() {
-			return fmt.Errorf("the watch ended before its snapshot: %s", response.Status)
-		}
+	if response.StatusCode != http.StatusOK {
+		response.Body.Close()
+		return nil, fmt.Errorf("the watch was refused: %s", response.Status)
 	}
-	go func() {
-		defer response.Body.Close()
-		for lines.Scan() {
-			if strings.Contains(lines.Text(), `"type":"put"`) {
-				changed()
-			}
-		}
-	}()
-	return nil
+	return response.Body, nil
 }
