@@ -35,7 +35,9 @@ const longFiles = [
   "guarantees/odd-input",
   "guarantees/quotas",
   "guarantees/reads",
+  "links/copies",
   "links/key-copies",
+  "links/nacos",
   "links/nacos-versions",
   // Minutes of simulated time, or many random logs.
   "cluster/replica/bad-days",
