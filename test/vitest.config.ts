@@ -49,6 +49,9 @@ const isolatedFiles = unitFiles.filter(
 /** A project with an `exclude` of its own would ignore the `--exclude` of the quick tests. */
 const sharedFiles = unitFiles.filter((file) => !isolatedFiles.includes(file));
 
+/** The command line must not find the developer's own logins. */
+const withoutSavedLogins = { XDG_CONFIG_HOME: "/nonexistent" };
+
 const globalSetup = "test/support/before-clusters.ts";
 
 /** Ports are claimed across processes (support/free-ports.ts), and each test has its own folders. */
@@ -80,7 +83,7 @@ export default defineConfig({
     expect: { poll: { timeout: planted === undefined ? 60_000 : 10_000, interval: 20 } },
     projects: [
       { extends: true, test: { name: "unit", include: sharedFiles, isolate: false } },
-      { extends: true, test: { name: "unit-isolated", include: isolatedFiles } },
+      { extends: true, test: { name: "unit-isolated", include: isolatedFiles, env: withoutSavedLogins } },
       { extends: true, test: { name: "planted", include: [plantedBugs], testTimeout: 300_000 } },
       {
         extends: true,
