@@ -218,8 +218,8 @@ export const packageOwners: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * `core.own` and `caller.unrestricted` pass every check of a token. In src/protocols they are allowed in the constructors
- * of what a member shares, and in these files, none of which has the handler of a request.
+ * `core.own`, `caller.unrestricted` and `caller.addLogin` pass every check of a token. In src/protocols they are allowed
+ * in the constructors of what a member shares, and in these files, none of which has the handler of a request.
  */
 export const unlimitedUsers: Readonly<Record<string, string>> = {
   "common/records.ts": "the gateways' own records",

@@ -115,7 +115,7 @@ const limitedCaller: Rule = {
     const check = (node: Node, key: unknown): void => {
       const { type, name, value } = key as { type: string; name?: unknown; value?: unknown };
       const used = type === "PrivateIdentifier" ? null : (name ?? value);
-      if ((used !== "own" && used !== "unrestricted") || isInConstructor(node)) return;
+      if ((used !== "own" && used !== "unrestricted" && used !== "addLogin") || isInConstructor(node)) return;
       const message = `${used} passes every check of the token: use the request's caller, or see scripts/lint/layers.ts`;
       context.report({ node, message });
     };

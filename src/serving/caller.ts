@@ -166,7 +166,7 @@ export class AdmittedCaller implements Caller {
     return new AdmittedCaller(this.#host, this.core.own.request, identity, this.#policy, null);
   }
 
-  logIn(command: AddLogin, limits?: WriteLimits): Promise<SuccessOf<"addLogin">> {
+  addLogin(command: AddLogin, limits?: WriteLimits): Promise<SuccessOf<"addLogin">> {
     const token = accessTokenOf({ name: command.token, grants: [] }, { ...command, expiresAt: 0 });
     const person = new AdmittedCaller(
       this.#host,

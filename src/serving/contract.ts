@@ -95,8 +95,8 @@ export interface Caller extends Identity {
   readonly unrestricted: Caller;
   /** Like `core.own`, for writes after the request has ended. What it stores counts for this caller's token. */
   readonly lasting: Caller;
-  /** Stores a login in the name of its person, and checks no right. Only `logins/exchange.ts` calls it. */
-  logIn(command: AddLogin, limits?: WriteLimits): Promise<SuccessOf<"addLogin">>;
+  /** Stores a login in the name of its person, and checks no right. The linter keeps it out of handlers. */
+  addLogin(command: AddLogin, limits?: WriteLimits): Promise<SuccessOf<"addLogin">>;
 
   // ------------------------------------------------------------------ view
 

@@ -43,8 +43,8 @@ export const policies = {
   probe: { right: "open", scope: "nothing", priority: "high", shows: "nothing" },
   console: { right: "open", scope: "nothing", priority: "high", shows: "nothing" },
   documentation: { right: "open", scope: "nothing", priority: "list", shows: "nothing" },
-  logIn: { right: "any", scope: "nothing", priority: "high", shows: "nothing" },
-  exchange: {
+  anyToken: { right: "any", scope: "nothing", priority: "high", shows: "nothing" },
+  logIn: {
     right: "any",
     scope: "nothing",
     priority: "read",

@@ -630,8 +630,8 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       const request = { ...aRequest(noOutput, "a"), address: "127.0.0.1" };
       const asA = (policy: Policy): Caller => leader.core.identify(request, policy);
       const ways = [
-        () => asA(policies.logIn).subscribe(),
-        () => asA(policies.logIn).subscribe({ kind: "presence" }),
+        () => asA(policies.anyToken).subscribe(),
+        () => asA(policies.anyToken).subscribe({ kind: "presence" }),
         () => leader.core.shared(WatchedNames).mustTake("a", ["a".repeat(1024 * 1024)]),
         () => leader.core.shared(WatchedNames).mustTake("a", [""]),
         () => asA(policies.discover),

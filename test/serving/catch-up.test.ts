@@ -17,7 +17,7 @@ function aMember() {
   const logIn = (token: string | null, certificateName: string | null = null): Promise<string | null> =>
     core
       .identify({ ...aRequest(noOutput), credentials: () => ({ token, certificateName }) }, policies.probe)
-      .admit(policies.logIn)
+      .admit(policies.anyToken)
       .then(
         ({ name }) => name,
         ({ code }: RollcallError) => code,

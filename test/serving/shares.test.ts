@@ -50,7 +50,7 @@ test("a pool never holds more than its limit and an eighth", () => {
 
 test("a connection counts for its token once it has shown one, and those that show none make room", () => {
   const { core } = localCore({ tokens: [aToken("shop"), aToken("pay")], watchLimits: { streamsMax: 16 } });
-  const as = (token: string) => core.identify(aRequest(new PassThrough(), token), policies.logIn);
+  const as = (token: string) => core.identify(aRequest(new PassThrough(), token), policies.anyToken);
   for (let i = 0; i < 16; i += 1) subscribe(core, null).bind(as("shop"));
   const [ofShop, ofPay] = [subscribe(core, null), subscribe(core, null)];
   expect(() => ofShop.bind(as("shop"))).toThrow('The token "shop" holds');

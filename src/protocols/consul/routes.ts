@@ -61,7 +61,7 @@ const entries: readonly Entry[] = [
   ["GET", "agent/host", inspectMember, ownProcess.agentHost],
   ["GET", "agent/metrics", inspectMember, ownProcess.agentMetrics],
   ["GET", "agent/service/{id*}", readService, agentReads.agentService],
-  ["GET", "agent/rights", { ...policies.logIn, tokenless: "unrecorded" }, agentRights],
+  ["GET", "agent/rights", { ...policies.anyToken, tokenless: "unrecorded" }, agentRights],
   ["GET", "agent/services", listServices, agentReads.agentServices],
   ["GET", "agent/checks", listServices, agentReads.agentChecks],
   ["GET", "agent/health/service/id/{id*}", readService, agentReads.agentHealthById],

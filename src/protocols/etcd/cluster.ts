@@ -69,7 +69,7 @@ export async function authenticate(
 ): Promise<Sendable<AuthenticateResponse>> {
   if (!caller.core.hasTokens) throw etcdError("authenticationOff");
   try {
-    await caller.admit(policies.logIn, password);
+    await caller.admit(policies.anyToken, password);
   } catch (error) {
     if (error instanceof RollcallError && error.code === "unauthenticated")
       throw etcdError("authenticationFailed");

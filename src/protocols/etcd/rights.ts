@@ -14,7 +14,7 @@ export const policies = {
   compare: { ...shared.writeKeys, shows: "data" },
   keep: shared.keepKeys,
   /** Until its operations are known. Then it is admitted as a read or a write. */
-  transaction: shared.logIn,
+  transaction: shared.anyToken,
   operate: shared.operateCluster,
   inspect: shared.inspectMember,
   /** etcd responds to these without a token, and clients ask for the members before they log in. */

@@ -15,7 +15,7 @@ async function logIn(call: HttpCall): Promise<HttpResponse> {
   const parameters = new Parameters(call.exchange.request.url ?? "");
   await readForm(call, parameters, false);
   const password = parameters.text("password").trim();
-  const { core } = await call.caller.admit(policies.logIn, password);
+  const { core } = await call.caller.admit(policies.anyToken, password);
   const accessToken = password === "" ? "" : core.temporarySecret(password, tokenTtl * 1_000);
   return json(200, { accessToken, tokenTtl, globalAdmin: false, username: parameters.text("username") });
 }

@@ -78,7 +78,7 @@ export class LoginExchange {
       const { token, lifetimeMs } = rule;
       const secret = loginPrefix + randomBytes(24).toString("base64url");
       const digest = hash("sha256", secret);
-      await caller.logIn({ kind: "addLogin", digest, token, person, lifetimeMs }, limits);
+      await caller.addLogin({ kind: "addLogin", digest, token, person, lifetimeMs }, limits);
       const login = this.#core.own.view.administration.logins.withDigest(digest);
       if (login === null) throw new RollcallError("conflict", "The login has been ended meanwhile.");
       return { secret, token, tokens, person, expiresAt: new Date(login.expiresAt).toISOString() };

@@ -69,7 +69,7 @@ test("an open connection at another member has a new grant when it is acknowledg
   const { cluster, other, acknowledged } = aCluster();
   const { core } = localCore({ tokens: [] });
   core.setMember(cluster.replica(other));
-  const caller = core.identify(aRequest(noOutput, "job"), policies.logIn);
+  const caller = core.identify(aRequest(noOutput, "job"), policies.anyToken);
   caller.subscribe().adoptsGrantsIf(() => true);
   await acknowledged(widen);
   expect(caller.rights.has("read", "keys")).toBe(true);

@@ -9,7 +9,7 @@ import * as schemas from "../../../api/schemas.ts";
 export const whoAmI: Endpoint = read({
   id: "whoAmI",
   kind: "diagnostic",
-  policy: policies.logIn,
+  policy: policies.anyToken,
   path: "/v1/whoami",
   summary: "What the token of this request may do. Without tokens, every client has full access.",
   responses: [{ status: 200, description: "The rights.", schema: schemas.caller }],

@@ -38,7 +38,7 @@ const loginBody = { bytesMax: 64 * 1024 };
 export const loginEndpoints: readonly Endpoint[] = [
   post({
     id: "logIn",
-    policy: policies.exchange,
+    policy: policies.logIn,
     path: "/v1/login",
     summary:
       "Exchange a JWT, or the result of a sign-in, for a login: a secret with the grants of a stored token, which expires.",
@@ -48,7 +48,7 @@ export const loginEndpoints: readonly Endpoint[] = [
   }),
   post({
     id: "logOut",
-    policy: policies.logIn,
+    policy: policies.anyToken,
     path: "/v1/logout",
     summary: "End the login that this request shows. Its watches and connections end.",
     body: noBody,
@@ -64,7 +64,7 @@ export const loginEndpoints: readonly Endpoint[] = [
   }),
   post({
     id: "beginSignIn",
-    policy: policies.exchange,
+    policy: policies.logIn,
     path: "/v1/sign-in",
     summary:
       "Begin a sign-in with a browser. Keep `pending`, open `url`, and finish with `POST /v1/login` at any member.",
