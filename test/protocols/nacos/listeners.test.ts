@@ -83,6 +83,8 @@ test("a client that only acknowledges a push is still behind, and gets another p
   await publish("shop", "two");
   const [, { requestId }] = await client.heard();
   client.say("ConfigChangeNotifyResponse", { requestId, resultCode: 200 });
+  // A round trip on the same connection, so that the member reads the acknowledgement before the reminder is due.
+  await client.ask("HealthCheckRequest");
   vi.advanceTimersByTime(firstReminderMs);
   expect(await client.heard()).toMatchObject(["ConfigChangeNotifyRequest", { dataId: "shop" }]);
   expect(await backs()).toEqual([1]);
