@@ -82,7 +82,10 @@ export default defineConfig({
     hookTimeout: 60_000,
     expect: { poll: { timeout: planted === undefined ? 60_000 : 10_000, interval: 20 } },
     projects: [
-      { extends: true, test: { name: "unit", include: sharedFiles, isolate: false } },
+      {
+        extends: true,
+        test: { name: "unit", include: sharedFiles, isolate: false, env: withoutSavedLogins },
+      },
       { extends: true, test: { name: "unit-isolated", include: isolatedFiles, env: withoutSavedLogins } },
       { extends: true, test: { name: "planted", include: [plantedBugs], testTimeout: 300_000 } },
       {
