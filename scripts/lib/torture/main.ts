@@ -33,7 +33,7 @@ Exits with status 1 if a consumer loses a provider, unless that provider gave up
 ${Object.entries(days)
   .map(([name, { title }]) => `      ${name.padEnd(18)}${title}`)
   .join("\n")}
-  --at-once N     how many days run at the same time; 6 by default
+  --at-once N     how many days run at the same time; 3 by default. More overload a machine with two cores
   --no-holds      turns holds off, to show what they prevent`;
 
 const runs: Readonly<Record<string, Run>> = {
@@ -67,7 +67,7 @@ const count = Number(values.count ?? 100);
 const seed = Number(values.seed ?? Date.now() % 1_000_000);
 const seconds = Number(values.seconds ?? Infinity);
 const names = values.days?.split(",") ?? Object.keys(days);
-const atOnce = Number(values["at-once"] ?? 6);
+const atOnce = Number(values["at-once"] ?? 3);
 if (
   kind === "bad-days" &&
   values.help !== true &&
