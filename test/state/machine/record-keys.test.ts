@@ -15,6 +15,10 @@ test("the barriers come before all other records", () => {
   expect(new Set(recordKinds.slice(0, barriers.length))).toEqual(new Set(barriers));
 });
 
+test("the newest command version has a barrier", () => {
+  expect(barriersBetween(commandVersion - 1, commandVersion), "add one in barrier.ts").toHaveLength(1);
+});
+
 test.each([
   ["registration", "meta"],
   ["window", "meta"],
