@@ -14,7 +14,6 @@ import { expect, onTestFinished, type TestContext } from "vitest";
 import { accessRights, type GrantsJson } from "../../src/base/lib/access-token.ts";
 import { steadyLeader, TestCluster, type ClusterSettings } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
-import type { MemberProcess } from "../support/member-process.ts";
 import { needs } from "../support/needs.ts";
 import { ShellProcess } from "../support/shell-process.ts";
 
@@ -196,10 +195,22 @@ export async function comeAndGo({ cluster }: Servers, { command, registry, lease
   await sees("1 listed, answers from two");
   expect(performance.now() - killedAt).toBeLessThan(leaseMs + slackMs);
 
-  await (cluster.members[0] as MemberProcess).kill();
+  await killMemberWithoutHolds(cluster);
   const three = provide("three");
   await sees("2 listed, answers from three two");
   three.signal("SIGKILL");
   // When its lease is over, that of the second provider would be too, if it had not found another member.
   await sees("1 listed, answers from two");
+}
+
+/**
+ * Kills the first member. A hold would keep its providers listed for five minutes: the dead ones, and also those whose
+ * client has not found another member.
+ */
+export async function killMemberWithoutHolds({ members, token }: TestCluster): Promise<void> {
+  const first = members[0]!;
+  const headers = token === null ? {} : { Authorization: `Bearer ${token}` };
+  const { status } = await fetch(`${first.clientUrl}/v1/holds/off`, { method: "POST", headers });
+  expect(status).toBe(200);
+  await first.kill();
 }

@@ -6,7 +6,14 @@
 import { expect, test } from "vitest";
 import type { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { build, startAs, startServers, type Servers, type Tokens } from "../clients.ts";
+import {
+  build,
+  killMemberWithoutHolds,
+  startAs,
+  startServers,
+  type Servers,
+  type Tokens,
+} from "../clients.ts";
 
 /** A consumer needs no grant on keys: it sees the keys that announce the services that it may read. */
 function announcing(keys: string): Tokens {
@@ -71,7 +78,7 @@ interface Framework {
 
 /** Consumers do without a provider as long as it is drained, and after it was killed. */
 async function drainAndKill({ cluster }: Servers, { command, registry, services }: Framework): Promise<void> {
-  const [first, second] = cluster.members;
+  const [, second] = cluster.members;
   const headers = cluster.token === null ? {} : { Authorization: `Bearer ${cluster.token}` };
   const start = (token: string, what: string): ShellProcess =>
     startAs(cluster.token === null ? "" : token, `${command} ${what} ${registry}`);
@@ -116,7 +123,7 @@ async function drainAndKill({ cluster }: Servers, { command, registry, services 
   const three = provide("three");
   await sees("2 answer: three two\n");
 
-  await first!.kill();
+  await killMemberWithoutHolds(cluster);
   three.signal("SIGKILL");
   // When its lease is over, that of the second provider would be too, if it had not found another member.
   await areRegistered(1, "one provider is left");
