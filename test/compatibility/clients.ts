@@ -207,10 +207,9 @@ export async function comeAndGo({ cluster }: Servers, { command, registry, lease
  * Kills the first member. A hold would keep its providers listed for five minutes: the dead ones, and also those whose
  * client has not found another member.
  */
-export async function killMemberWithoutHolds({ members, token }: TestCluster): Promise<void> {
-  const first = members[0]!;
-  const headers = token === null ? {} : { Authorization: `Bearer ${token}` };
-  const { status } = await fetch(`${first.clientUrl}/v1/holds/off`, { method: "POST", headers });
+export async function killMemberWithoutHolds(cluster: TestCluster): Promise<void> {
+  const first = cluster.members[0]!;
+  const { status } = await cluster.request(first, "POST", "/v1/holds/off");
   expect(status).toBe(200);
   await first.kill();
 }

@@ -78,26 +78,23 @@ interface Framework {
 
 /** Consumers do without a provider as long as it is drained, and after it was killed. */
 async function drainAndKill({ cluster }: Servers, { command, registry, services }: Framework): Promise<void> {
-  const [, second] = cluster.members;
-  const headers = cluster.token === null ? {} : { Authorization: `Bearer ${cluster.token}` };
+  const second = cluster.members[1]!;
   const start = (token: string, what: string): ShellProcess =>
     startAs(cluster.token === null ? "" : token, `${command} ${what} ${registry}`);
-  const instances = services.map(
-    (service) => `${second!.clientUrl}/v1/services/${encodeURIComponent(service)}/instances`,
-  );
+  const instances = services.map((service) => `/v1/services/${encodeURIComponent(service)}/instances`);
   const ids = async (): Promise<readonly string[]> => {
-    const answers = await Promise.all(instances.map(async (url) => (await fetch(url, { headers })).json()));
-    const lists = answers as { instances: readonly { id: string }[] }[];
-    return lists.flatMap((list) => list.instances.map(({ id }) => id));
+    const lists = await Promise.all(
+      instances.map((path) => cluster.request<{ instances: readonly { id: string }[] }>(second, "GET", path)),
+    );
+    return lists.flatMap(({ body }) => body.instances.map(({ id }) => id));
   };
   const areRegistered = async (providers: number, what: string): Promise<void> => {
     await waitFor(async () => (await ids()).length === providers * services.length, { what });
   };
   const patch = async (id: string, status: string): Promise<void> => {
-    for (const url of instances) {
-      const body = JSON.stringify({ status });
-      const { ok } = await fetch(`${url}/${encodeURIComponent(id)}`, { method: "PATCH", headers, body });
-      expect(ok).toBe(true);
+    for (const path of instances) {
+      const patched = await cluster.request(second, "PATCH", `${path}/${encodeURIComponent(id)}`, { status });
+      expect(patched.status).toBe(200);
     }
   };
   const provide = (name: string): ShellProcess => start("provider", `provide ${name}`);
