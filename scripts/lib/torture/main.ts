@@ -33,7 +33,7 @@ Exits with status 1 if a consumer loses a provider, unless that provider gave up
 ${Object.entries(days)
   .map(([name, { title }]) => `      ${name.padEnd(18)}${title}`)
   .join("\n")}
-  --at-once N     how many days run at the same time; 3 by default. More overload a machine with two cores
+  --at-once N     how many days run at the same time; 3 by default, which is the limit for two cores
   --no-holds      turns holds off, to show what they prevent`;
 
 const runs: Readonly<Record<string, Run>> = {
