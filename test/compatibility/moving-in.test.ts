@@ -36,13 +36,16 @@ async function portsWith(eureka: number): Promise<Ports> {
   return { eureka, consul: first, zookeeper: first + 1, nacos: first + 2 };
 }
 
+/** `inter` is that of load-balancers.md. HAProxy also takes it as the time limit for the TLS handshake of a check. */
+const checkTimes = "inter 1s downinter 200 rise 1 fall 1";
+
 /** `check`: more options for the health checks. */
 function haproxyConfig(front: Ports, members: readonly Ports[], check = ""): string {
   const section = (name: keyof Ports, offset = 0): readonly string[] => [
     `listen ${name}${offset}`,
     `bind 127.0.0.1:${front[name] + offset}`,
     ...members.map((ports, i) => {
-      const health = name === "eureka" ? `check inter 200 rise 1 fall 1 ${check}` : `track eureka0/s${i}`;
+      const health = name === "eureka" ? `check ${checkTimes} ${check}` : `track eureka0/s${i}`;
       return `server s${i} 127.0.0.1:${ports[name] + offset} send-proxy-v2 ${health}`;
     }),
   ];
