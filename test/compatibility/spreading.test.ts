@@ -61,10 +61,15 @@ function departures(registry: Registry): readonly unknown[] {
   return seen;
 }
 
-test.for(["leastconn", "roundrobin"])(
+// Spreading begins after 15 s, and moves at least two connections a second. Round robin gives the empty member only a
+// third of them, so it can take 75 s to get 40.
+test.for([
+  ["leastconn", 60_000],
+  ["roundrobin", 100_000],
+] as const)(
   "behind `balance %s`, Node clients spread out after a rolling restart, and no instance leaves",
   { timeout },
-  async (balance, context) => {
+  async ([balance, withinMs], context) => {
     needs(context, "haproxy");
     const cluster = await TestCluster.start({ flags: steadyLeader });
     const port = await freePortRun([0]);
@@ -82,13 +87,17 @@ test.for(["leastconn", "roundrobin"])(
     }
     const counts = (): Promise<number[]> =>
       Promise.all(cluster.members.map((member) => subscriptions(cluster, member, "native")));
-    const whenAllConnected = (isWanted: (counts: number[]) => boolean, what: string): Promise<number[]> =>
+    const whenAllConnected = (
+      isWanted: (counts: number[]) => boolean,
+      what: string,
+      withinMs = 60_000,
+    ): Promise<number[]> =>
       waitFor(
         async () => {
           const now = await counts();
           return now.reduce((sum, count) => sum + count) === 150 && isWanted(now) && now;
         },
-        { what, everyMs: 500 },
+        { what, everyMs: 500, withinMs },
       );
 
     for (const member of cluster.members) {
@@ -99,7 +108,11 @@ test.for(["leastconn", "roundrobin"])(
     const before = await whenAllConnected(() => true, "all clients are back");
     expect(Math.min(...before)).toBeLessThan(25);
     const startedAtMs = performance.now();
-    const after = await whenAllConnected((now) => Math.min(...now) >= 40, "every member has about its share");
+    const after = await whenAllConnected(
+      (now) => Math.min(...now) >= 40,
+      "every member has about its share",
+      withinMs,
+    );
     console.log(
       `${before.join(" ")} became ${after.join(" ")} in ${Math.round(performance.now() - startedAtMs)} ms`,
     );
