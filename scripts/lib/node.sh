@@ -59,7 +59,8 @@ rollcall_install() {
     [ ! -L "$ROOT/node_modules" ] || rollcall_fail "node_modules is a link and does not match package-lock.json. Remove the link and try again."
     printf 'Installing the dependencies (npm ci, once, about half a minute) ...\n' >&2
     local output
-    if ! output="$(cd "$ROOT" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error </dev/null 2>&1)"; then
+    # During `npm install --global` of this package, npm's scripts inherit that setting, which `npm ci` refuses.
+    if ! output="$(cd "$ROOT" && npm ci --global=false --ignore-scripts --no-audit --no-fund --loglevel=error </dev/null 2>&1)"; then
       printf '%s\n' "$output" >&2
       rollcall_fail "npm could not install the dependencies. Its output is above."
     fi

@@ -128,6 +128,19 @@ test("a cluster starts, is used with the command and the client, and starts agai
   }
 });
 
+test("the manual's command installs it globally from a git URL, and a member starts", async () => {
+  const page = readFileSync(join(installed, "src/manual/getting-started.md"), "utf8");
+  const args = /^npm (.*) git\+URL$/m.exec(page)![1]!.split(" ");
+  const prefix = join(folder, "global");
+  await run("npm", [...args, "--prefix", prefix, "--prefer-offline", "--no-audit", `git+file://${clone}`]);
+
+  const rollcall = join(prefix, "bin/rollcall");
+  expect(await run(rollcall, ["--version"])).toBe(`${version}\n`);
+  const base = await freePortRun([1, 101]);
+  const cluster = new ShellProcess(`${rollcall} dev --members 1 --data ${prefix}/data --port ${base}`);
+  await cluster.printed("Ctrl-C stops all members");
+}, 600_000);
+
 test("the built program serves an instance in every protocol", async () => {
   const names = ["api", "peer", "agent", ...gatewaysWithPort.map(({ name }) => name)] as const;
   const first = await freePortRun([...names.keys(), names.indexOf("nacos") + 1_000]);
