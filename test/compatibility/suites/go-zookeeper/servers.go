@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path"
@@ -41,6 +42,17 @@ func (s runningServer) control(action string) error {
 	return response.Body.Close()
 }
 
+func (s runningServer) isLeader() bool {
+	connection, err := net.Dial("tcp", s.address)
+	if err != nil {
+		return false
+	}
+	defer connection.Close()
+	connection.Write([]byte("srvr"))
+	status, _ := io.ReadAll(connection)
+	return strings.Contains(string(status), "Mode: leader")
+}
+
 type TestServer struct {
 	Port int
 	Srv  runningServer
@@ -64,8 +76,21 @@ func StartTestCluster(t *testing.T, size int, _, _ io.Writer) (*TestCluster, err
 	requireNoErrorf(t, err)
 	defer client.Close()
 	removeChildren(client, "/")
+	cluster.putLeaderLast()
 	cluster.Servers = cluster.Servers[:size]
 	return cluster, nil
+}
+
+// A new ZooKeeper cluster usually elects a server with a high id. One test relies on that: it restarts the first server,
+// and expects the others to take its client at once. During an election they refuse, as ZooKeeper's servers do.
+func (tc *TestCluster) putLeaderLast() {
+	last := len(tc.Servers) - 1
+	for i, server := range tc.Servers[:last] {
+		if server.Srv.isLeader() {
+			tc.Servers[i], tc.Servers[last] = tc.Servers[last], server
+			return
+		}
+	}
 }
 
 // Every test expects an empty server.
