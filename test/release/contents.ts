@@ -107,7 +107,8 @@ export async function storeOneOfEach({
     service: "protected",
     id: `p${i}`,
     host: "10.0.0.3",
-    port: 1,
+    // During a hold, as after a slow start, an instance would replace the one before it at the same address.
+    port: 1 + i,
     ttlMs: 1_000,
   }));
   await ask("POST", `${http}/v1/batch`, { operations });
