@@ -48,6 +48,7 @@ func (s runningServer) isLeader() bool {
 		return false
 	}
 	defer connection.Close()
+	connection.SetDeadline(time.Now().Add(10 * time.Second))
 	connection.Write([]byte("srvr"))
 	status, _ := io.ReadAll(connection)
 	return strings.Contains(string(status), "Mode: leader")
