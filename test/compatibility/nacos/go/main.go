@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -124,7 +125,8 @@ func consume(registry naming_client.INamingClient) {
 		return
 	}
 	var names []string
-	for _, instance := range service.Hosts {
+	// The client sorts this slice in place when the next push arrives, which may be between two calls.
+	for _, instance := range slices.Clone(service.Hosts) {
 		if name, err := call(instance.Ip, instance.Port); err == nil {
 			names = append(names, name)
 		}
