@@ -45,7 +45,8 @@ export class Spreading {
   readonly #core: Core;
   readonly #subscriptions: Subscriptions;
   #round: Round | null = null;
-  #sinceStartMs = Infinity;
+  /** By member, as of the last step at which all were ready. */
+  #uptimesMs: ReadonlyMap<string, number> = new Map();
 
   constructor(core: Core, subscriptions: Subscriptions) {
     this.#core = core;
@@ -55,18 +56,23 @@ export class Spreading {
   /** Once a second. `reports`: of all members, this one included; null for a member that is not heard. */
   step(reports: ReadonlyMap<string, ServingReport | null>): void {
     const counts = new Map<string, number>();
-    let sinceStartMs = Infinity;
+    const uptimesMs = new Map<string, number>();
     for (const [id, report] of reports) {
       if (report?.isReady !== true) return;
       counts.set(id, report.subscriptions);
-      sinceStartMs = Math.min(sinceStartMs, report.uptimeMs);
+      uptimesMs.set(id, report.uptimeMs);
     }
-    if (sinceStartMs < this.#sinceStartMs)
+    const hasOneStarted = uptimesMs.entries().some(([id, ms]) => ms < (this.#uptimesMs.get(id) ?? Infinity));
+    if (hasOneStarted)
       this.#round = { budget: this.#subscriptions.count, pausedUntilMs: 0, hasFailed: false, trial: null };
-    this.#sinceStartMs = sinceStartMs;
-    if (sinceStartMs > endsAfterMs) this.#round = null;
-    if (this.#round !== null && sinceStartMs >= Math.max(beginsAfterMs, this.#round.pausedUntilMs))
+    this.#uptimesMs = uptimesMs;
+    if (this.#sinceStartMs > endsAfterMs) this.#round = null;
+    if (this.#round !== null && this.#sinceStartMs >= Math.max(beginsAfterMs, this.#round.pausedUntilMs))
       this.#move(this.#round, counts);
+  }
+
+  get #sinceStartMs(): number {
+    return Math.min(...this.#uptimesMs.values());
   }
 
   #move(round: Round, counts: ReadonlyMap<string, number>): void {

@@ -27,7 +27,9 @@ function afterRestart(before: Counts, balancer: Balancer, move: Move | null = {}
     moved: 0,
     balancer,
     n2: "ready" as "ready" | "not ready" | "down",
+    n2StartedAtMs: 0,
     n3StartedAtMs: 0,
+    restartN2: () => void (world.n2StartedAtMs = performance.now()),
     restartN3: () => void (world.n3StartedAtMs = performance.now()),
     /** Returns how many clients were moved meanwhile. */
     pass: (seconds: number): number => {
@@ -56,7 +58,7 @@ function afterRestart(before: Counts, balancer: Balancer, move: Move | null = {}
     subscriptions: world.counts[id],
   });
   member.otherReports = () => [
-    ["n2", world.n2 === "down" ? null : reportOf("n2", 0, world.n2 === "ready")],
+    ["n2", world.n2 === "down" ? null : reportOf("n2", world.n2StartedAtMs, world.n2 === "ready")],
     ["n3", reportOf("n3", world.n3StartedAtMs, true)],
   ];
   world.pass(3_600);
@@ -91,6 +93,20 @@ test("clients spread out when the load balancer takes two minutes to use the new
   world.pass(120);
   world.balancer = leastConnections;
   world.pass(180);
+  expect(world.counts.n1).toBeLessThan(120);
+});
+
+test("clients spread out when a rolling restart stops each member as soon as the one before is ready", () => {
+  const world = afterRestart({ n1: 30, n2: 270, n3: 0 }, leastConnections);
+  world.pass(1);
+  world.n2 = "down";
+  for (; world.counts.n2 > 0; world.counts.n2 -= 1) world.connect("n1");
+  world.pass(5);
+  world.restartN2();
+  // When n2 is ready, it is older than n3 was when n2 stopped.
+  world.pass(2);
+  world.n2 = "ready";
+  world.pass(600);
   expect(world.counts.n1).toBeLessThan(120);
 });
 
