@@ -19,6 +19,9 @@ const tolerated = { count: 10, ofAverage: 0.2 };
 /** Each second a member moves this part of its excess, within these bounds. */
 const eachSecond = { ofExcess: 1 / 20, min: 2, max: 20 };
 
+/** The budget for each subscription at the start. Behind round robin, many moves end at a member that is full too. */
+const movesPerSubscription = 2;
+
 /** A trial lasts this many seconds of moving. It fails unless the emptier members have gained this part of the moved. */
 const trial = { seconds: 10, gainMin: 0.1 };
 
@@ -63,8 +66,10 @@ export class Spreading {
       uptimesMs.set(id, report.uptimeMs);
     }
     const hasOneStarted = uptimesMs.entries().some(([id, ms]) => ms < (this.#uptimesMs.get(id) ?? Infinity));
-    if (hasOneStarted)
-      this.#round = { budget: this.#subscriptions.count, pausedUntilMs: 0, hasFailed: false, trial: null };
+    if (hasOneStarted) {
+      const budget = movesPerSubscription * this.#subscriptions.count;
+      this.#round = { budget, pausedUntilMs: 0, hasFailed: false, trial: null };
+    }
     this.#uptimesMs = uptimesMs;
     if (this.#sinceStartMs > endsAfterMs) this.#round = null;
     if (this.#round !== null && this.#sinceStartMs >= Math.max(beginsAfterMs, this.#round.pausedUntilMs))
@@ -101,6 +106,8 @@ export class Spreading {
     round.budget -= moved;
     round.trial.seconds += 1;
     round.trial.moved += moved;
+    if (round.budget === 0)
+      this.#core.logger.info({ fewest }, "stopped moving clients: the limit for one restart is reached");
   }
 
   #pause(round: Round, { moved }: Trial): void {

@@ -81,6 +81,20 @@ test.each([
   expect(world.pass(3_600)).toBe(0);
 });
 
+test("clients spread out when only every other move reaches an emptier member", () => {
+  const turns = ["n1", "n2", "n1", "n3"] as const;
+  const world = afterRestart({ n1: 300, n2: 0, n3: 0 }, (_, moved) => turns[moved % 4]!);
+  world.pass(600);
+  expect(world.counts.n1).toBeLessThan(120);
+});
+
+test("a member moves at most twice as many clients as it had at the start", () => {
+  const world = afterRestart({ n1: 20, n2: 0, n3: 0 }, leastConnections);
+  world.pass(2);
+  for (let i = 0; i < 300; i += 1) world.connect("n1");
+  expect(world.pass(600)).toBe(40);
+});
+
 test("clients that come straight back are moved in two short trials, and then only after another start", () => {
   const world = afterRestart({ n1: 60, n2: 0, n3: 0 }, pinned);
   expect([world.pass(30), world.pass(160), world.pass(60), world.pass(3_600)]).toEqual([20, 0, 20, 0]);
