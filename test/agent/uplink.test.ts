@@ -25,6 +25,15 @@ function soon<Value>(read: () => Value) {
   return expect.poll(read, { timeout: 20_000, interval: 10 });
 }
 
+/** Dies between requests. A heartbeat that is still open could count after the test has moved the time. */
+class Agent extends SimulatedAgent {
+  override async kill(): Promise<void> {
+    this.isCutOff = true;
+    await Promise.allSettled(this.openRequests);
+    await super.kill();
+  }
+}
+
 async function site() {
   const teams = ["shop", "pay"].map((team) =>
     aToken(team, { read: ["services"], write: [`services:${team}-`, nodes] }),
@@ -39,7 +48,7 @@ async function site() {
   const launch = (given: Partial<Simulated> = {}, servers = 1) => {
     const machine = { name: "Web-1", address: "192.0.2.1", token: "agent", dataDir };
     const local = { services: [shopWeb, payWeb], checks: [aResult("shop-web")] };
-    const agent = new SimulatedAgent(Array(servers).fill(`http://127.0.0.1:${consul.port}`), {
+    const agent = new Agent(Array(servers).fill(`http://127.0.0.1:${consul.port}`), {
       ...machine,
       ...local,
       ...given,

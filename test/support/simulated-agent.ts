@@ -24,6 +24,7 @@ export class SimulatedAgent {
   /** This many of its next heartbeats get no response. */
   heartbeatsToLose = 0;
   readonly #members: Pick<Failover, "send" | "close">;
+  protected readonly openRequests = new Set<Promise<unknown>>();
   #snapshot: LocalSnapshot;
   #listener = (): void => {};
 
@@ -41,7 +42,9 @@ export class SimulatedAgent {
       const route = request.path.split("/")[3]!;
       if (route !== "alive") this.sent.push(route);
       else if (this.heartbeatsToLose-- > 0) return new Promise<never>(() => {});
-      return this.#members.send(request);
+      const response = this.#members.send(request);
+      this.openRequests.add(response);
+      return response.finally(() => this.openRequests.delete(response));
     };
     this.uplink = new Uplink({
       members: { send },
