@@ -89,6 +89,37 @@ describe("the living stay", () => {
     fleet.pass(10_000);
   });
 
+  for (const syncMs of [200, 400])
+    property(`when a balancer restarts while disks sync in about ${syncMs} ms`, (seed) => {
+      const fleet = new Fleet(seed, machines(60), [kinds.nacos]);
+      const end = cutClients(fleet);
+      fleet.pass(100);
+      disks({ slowness: syncMs / 2 })(fleet);
+      for (const provider of fleet.providers)
+        fleet.world.time.plan(fleet.random.below(100), () => provider.breakConnection());
+      fleet.pass(2_000);
+      end();
+      fleet.pass(10_000);
+    });
+
+  property("when a balancer restarts, and a dead provider expires before the disks have synced", (seed) => {
+    const fleet = new Fleet(seed, machines(60), [kinds.nacos]);
+    const [dead, ...living] = fleet.providers;
+    dead!.die({ closes: false });
+    fleet.lateMsMax = 90_000;
+    fleet.pass(dead!.dueMs! - fleet.world.time.nowMs - 700);
+    const reconnect = cutClients(fleet);
+    fleet.pass(100);
+    const sync = disks({ isHung: true })(fleet);
+    for (const provider of living) provider.breakConnection();
+    fleet.pass(1_000);
+    sync();
+    fleet.pass(1_000);
+    reconnect();
+    fleet.passUntilTheDeadHaveLeft();
+    fleet.pass(5_000);
+  });
+
   property("when a balancer restarts", (seed) => {
     const fleet = new Fleet(seed, machines(60), Object.values(kinds));
     for (const provider of fleet.providers) provider.breakConnection();
@@ -121,6 +152,18 @@ describe("the dead leave", () => {
       for (const provider of fleet.providers.filter((_, i) => dies(i))) provider.die({ closes });
       fleet.passUntilTheDeadHaveLeft();
     });
+
+  property("while disks are slow, and one connection breaks again and again", (seed) => {
+    const fleet = new Fleet(seed, machines(12), [kinds.nacos]);
+    const [dead, unsteady] = fleet.providers;
+    disks({ slowness: 30 })(fleet);
+    fleet.lateMsMax = 2_000;
+    dead!.die({ closes: true });
+    for (let ms = 0; ms < 3_000; ms += 10) {
+      unsteady!.die({ closes: true });
+      fleet.pass(10);
+    }
+  });
 
   property("after five minutes if the whole fleet has died", (seed) => {
     const fleet = new Fleet(seed, machines(12));

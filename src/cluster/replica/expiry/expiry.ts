@@ -17,6 +17,7 @@ import { LeaderProposal } from "../writes/leader-proposal.ts";
 import type { Proposals } from "../writes/proposals.ts";
 import { Census, censusSize } from "./census.ts";
 import type { OwnTrouble } from "./own-trouble.ts";
+import { withPendingBreaks } from "./pending-breaks.ts";
 
 /** How often lasting trouble is written to the log. */
 const noteEveryMs = 1_000;
@@ -25,6 +26,7 @@ export class Expiry {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   readonly #applier: Applier;
+  readonly #proposals: Proposals;
   readonly #ownTrouble: OwnTrouble;
   readonly #proposal: LeaderProposal;
   /** Trouble that the applied state may not know yet, and the cluster time at which it was last seen. */
@@ -42,6 +44,7 @@ export class Expiry {
     this.#options = options;
     this.#driver = driver;
     this.#applier = applier;
+    this.#proposals = proposals;
     this.#ownTrouble = ownTrouble;
     this.#proposal = new LeaderProposal(options.ports.clock, driver, proposals);
   }
@@ -86,7 +89,8 @@ export class Expiry {
     const { expiry, instanceCount } = registry;
     const next = expiry.next(now);
     const wait = next?.wait ?? null;
-    const census = new Census(expiry.providers(censusSize), now);
+    const providers = withPendingBreaks(expiry.providers(censusSize), this.#proposals.commands(), now);
+    const census = new Census(providers, now);
     if (census.haveConnectionsBroken) this.#see({ cause: "connections", member: null }, now);
     if (census.isFleetSilent(wait)) this.#see({ cause: "silence", member: null }, now);
 

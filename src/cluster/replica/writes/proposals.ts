@@ -10,7 +10,7 @@
 import { Bag, type InBag } from "../../../base/lib/bag.ts";
 import type { RejectReason } from "../../raft/io.ts";
 import type { EntryId, Index } from "../../raft/types.ts";
-import type { CommandResult } from "../../../state/machine/commands.ts";
+import type { Command, CommandBatch, CommandResult } from "../../../state/machine/commands.ts";
 
 export type ProposalOutcome =
   | { readonly kind: "committed"; readonly entry: EntryId; readonly results: readonly CommandResult[] }
@@ -22,6 +22,8 @@ export type ProposalOutcome =
 export interface Proposal {
   /** When nobody waits for the outcome any more, on the monotonic clock. */
   readonly deadlineMs: number;
+  /** Set if the entry has writes. */
+  readonly batch?: CommandBatch;
   /** Called exactly once. */
   readonly decided: (outcome: ProposalOutcome) => void;
 }
@@ -38,6 +40,11 @@ export class Proposals {
 
   get size(): number {
     return this.#open.size;
+  }
+
+  /** The writes that are in the log and not yet applied, in any order. */
+  *commands(): Generator<Command, undefined> {
+    for (const { batch } of this.#open) for (const { command } of batch?.envelopes ?? []) yield command;
   }
 
   /** Registers a proposal and returns the context to give to the core with it. */

@@ -188,6 +188,7 @@ export class Writes {
     const batch = this.#batchOf(writes);
     const ctx = this.#proposals.open({
       deadlineMs: latestDeadline(writes),
+      batch,
       decided: (outcome) => this.#proposalDecided(writes, outcome),
     });
     const payload = encodeCommands(batch);
@@ -229,6 +230,7 @@ export class Writes {
     if (batch === null) return reject("malformed");
     const ctx = this.#proposals.open({
       deadlineMs: this.#options.ports.clock.monotonicMs() + budgetMs,
+      batch,
       decided: (outcome) => respond(responseTo(outcome, leader)),
     });
     this.#driver.step({ kind: "propose", ctx, payload, ifTerm: term, ...priorityOf(batch) });

@@ -1,0 +1,33 @@
+/**
+ * An `expire` entry acts on every broken connection that is reported before it in the log. On slow disks the leader
+ * has not yet applied all of these reports when it takes the census, and a lost balancer would look like a few deaths.
+ */
+
+import { joinNames } from "../../../base/lib/names.ts";
+import type { Command } from "../../../state/machine/commands.ts";
+import type { Provider } from "../../../state/machine/expiry-view.ts";
+import type { InstanceKey } from "../../../state/registry/model.ts";
+
+/** The providers, with a connection that broke at `now` for each whose break is among the `pending` commands. */
+export function withPendingBreaks(
+  providers: readonly Provider[],
+  pending: IteratorObject<Command>,
+  now: number,
+): readonly Provider[] {
+  const broken = new Set(pending.flatMap(brokenIn).map(nameOf));
+  if (broken.size === 0) return providers;
+  return providers.map((one) =>
+    one.wait.kind === "lease" && broken.has(nameOf(one.instance))
+      ? { ...one, wait: { ...one.wait, kind: "connection", heardAt: now } }
+      : one,
+  );
+}
+
+function brokenIn(command: Command): readonly InstanceKey[] {
+  if (command.kind === "presence" && command.change === "break") return command.instances;
+  return command.kind === "deregister" && command.afterMs !== undefined ? [command] : [];
+}
+
+function nameOf({ namespace, service, id }: InstanceKey): string {
+  return joinNames(namespace, service, id);
+}
