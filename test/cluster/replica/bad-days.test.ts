@@ -129,6 +129,17 @@ describe("the living stay", () => {
     fleet.pass(60_000);
   });
 
+  property("when a balancer takes 1.5 s to close its connections", (seed) => {
+    const fleet = new Fleet(seed, machines(60), [kinds.nacos]);
+    const end = cutClients(fleet);
+    for (const provider of fleet.providers) {
+      provider.breakConnection();
+      fleet.pass(25);
+    }
+    end();
+    fleet.pass(10_000);
+  });
+
   property("when a balancer closes all connections every 45 s", (seed) => {
     const fleet = new Fleet(seed, machines(12), [kinds.nacos]);
     for (let round = 0; round < 8; round += 1) {

@@ -55,7 +55,7 @@ export class Census {
     const goOn =
       this.#areBroken(0.02) && this.#broken.some(({ wait }) => this.#now - wait.heardAt < reportMs);
     return Math.max(
-      goOn ? Math.min(Math.max(reportMs, instances), 5_000) : 0,
+      goOn ? Math.min(Math.max(slowReportMs, instances), 5_000) : 0,
       this.#hasMemberLostAll ? slowReportMs : 0,
     );
   }
