@@ -140,6 +140,12 @@ describe("the living stay", () => {
     fleet.pass(10_000);
   });
 
+  property("when a balancer restarts, and only most are back within their linger of 4 s", (seed) => {
+    const fleet = new Fleet(seed, machines(60), [kinds.nacos]);
+    for (const provider of fleet.providers) provider.breakConnection(4_000);
+    fleet.pass(10_000);
+  });
+
   property("when a balancer closes all connections every 45 s", (seed) => {
     const fleet = new Fleet(seed, machines(12), [kinds.nacos]);
     for (let round = 0; round < 8; round += 1) {

@@ -64,12 +64,12 @@ export class Provider {
   }
 
   /** Does what its member does then. */
-  breakConnection(): void {
+  breakConnection(afterMs = 250): void {
     if (this.kind.by !== "connection") return;
     const command = {
       ...deregister(this.key.id, this.key.service),
       isDisconnect: true,
-      afterMs: 250,
+      afterMs,
     } as const;
     const { process, replica } = this.member;
     process?.run(() =>

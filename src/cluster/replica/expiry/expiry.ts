@@ -17,10 +17,13 @@ import { LeaderProposal } from "../writes/leader-proposal.ts";
 import type { Proposals } from "../writes/proposals.ts";
 import { Census, censusSize } from "./census.ts";
 import type { OwnTrouble } from "./own-trouble.ts";
-import { withPendingBreaks } from "./pending-breaks.ts";
+import { hasBreak, withPendingBreaks } from "./pending-breaks.ts";
 
 /** How often lasting trouble is written to the log. */
 const noteEveryMs = 1_000;
+
+/** The census after a broken connection waits this long, so that one census covers many. */
+const gatherBreaksMs = 250;
 
 export class Expiry {
   readonly #options: ReplicaOptions;
@@ -33,6 +36,7 @@ export class Expiry {
   readonly #seen = new Map<string, Trouble & { readonly at: number }>();
   #nextLookMs = 0;
   #nextSearchMs = 0;
+  #countBreaksAtMs = Infinity;
 
   constructor(
     options: ReplicaOptions,
@@ -47,6 +51,10 @@ export class Expiry {
     this.#proposals = proposals;
     this.#ownTrouble = ownTrouble;
     this.#proposal = new LeaderProposal(options.ports.clock, driver, proposals);
+    proposals.onWrites = (batch) => {
+      if (this.#countBreaksAtMs === Infinity && hasBreak(batch))
+        this.#countBreaksAtMs = options.ports.clock.monotonicMs() + gatherBreaksMs;
+    };
   }
 
   /**
@@ -63,6 +71,11 @@ export class Expiry {
     if (nowMs >= this.#nextLookMs) {
       this.#nextLookMs = nowMs + settings.raft.tickMs;
       for (const trouble of this.#ownTrouble.look(nowMs)) this.#see(trouble, core.clusterTime(nowMs));
+      if (nowMs >= this.#countBreaksAtMs) {
+        this.#countBreaksAtMs = Infinity;
+        // At their deadline most providers may be back, and the others would look dead.
+        if (isLeader && this.#mayHold) this.#takeCensus(core.clusterTime(nowMs));
+      }
       if (!isLeader || !this.#mayHold) this.#seen.clear();
     }
     if (!this.#proposal.isPossible) return;
@@ -89,9 +102,7 @@ export class Expiry {
     const { expiry, instanceCount } = registry;
     const next = expiry.next(now);
     const wait = next?.wait ?? null;
-    const providers = withPendingBreaks(expiry.providers(censusSize), this.#proposals.commands(), now);
-    const census = new Census(providers, now);
-    if (census.haveConnectionsBroken) this.#see({ cause: "connections", member: null }, now);
+    const census = this.#takeCensus(now);
     if (census.isFleetSilent(wait)) this.#see({ cause: "silence", member: null }, now);
 
     if (wait?.kind === "connection" && now - wait.heardAt < census.breaksAwaitedMs(instanceCount)) {
@@ -102,6 +113,14 @@ export class Expiry {
     // The search takes time for each held instance.
     this.#nextSearchMs = nowMs + Math.min(Math.max(100, instanceCount / 50), 2_000);
     return false;
+  }
+
+  /** Sees trouble if many connections have broken. */
+  #takeCensus(now: number): Census {
+    const sample = this.#applier.registry.expiry.providers(censusSize);
+    const census = new Census(withPendingBreaks(sample, this.#proposals.commands(), now), now);
+    if (census.haveConnectionsBroken) this.#see({ cause: "connections", member: null }, now);
+    return census;
   }
 
   #see(trouble: Trouble, at: number): void {

@@ -4,11 +4,14 @@
  */
 
 import { joinNames } from "../../../base/lib/names.ts";
-import type { Command } from "../../../state/machine/commands.ts";
+import type { Command, CommandBatch } from "../../../state/machine/commands.ts";
 import type { Provider } from "../../../state/machine/expiry-view.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 
-/** The providers, with a connection that broke at `now` for each whose break is among the `pending` commands. */
+/**
+ * The providers, with a connection that broke at `now` for each whose break is among the `pending` commands. A provider
+ * that already has a new connection counts too, because its old one did break.
+ */
 export function withPendingBreaks(
   providers: readonly Provider[],
   pending: IteratorObject<Command>,
@@ -21,6 +24,10 @@ export function withPendingBreaks(
       ? { ...one, wait: { ...one.wait, kind: "connection", heardAt: now } }
       : one,
   );
+}
+
+export function hasBreak({ envelopes }: CommandBatch): boolean {
+  return envelopes.some(({ command }) => brokenIn(command).length > 0);
 }
 
 function brokenIn(command: Command): readonly InstanceKey[] {

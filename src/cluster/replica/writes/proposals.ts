@@ -37,6 +37,8 @@ interface OpenProposal extends Proposal, InBag {
 export class Proposals {
   readonly #open = new Bag<OpenProposal>();
   #nextContext = 1;
+  /** Called with the writes of each new proposal. */
+  onWrites: (batch: CommandBatch) => void = () => {};
 
   get size(): number {
     return this.#open.size;
@@ -51,6 +53,7 @@ export class Proposals {
   open(proposal: Proposal): number {
     const context = this.#nextContext++;
     this.#open.add({ ...proposal, context, entry: null, place: -1 });
+    if (proposal.batch !== undefined) this.onWrites(proposal.batch);
     return context;
   }
 
