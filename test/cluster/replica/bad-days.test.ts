@@ -142,7 +142,11 @@ describe("the living stay", () => {
 
   property("when a balancer restarts, and only most are back within their linger of 4 s", (seed) => {
     const fleet = new Fleet(seed, machines(60), [kinds.nacos]);
+    const end = cutClients(fleet);
     for (const provider of fleet.providers) provider.breakConnection(4_000);
+    fleet.pass(3_500);
+    end();
+    for (const provider of fleet.providers.slice(12)) provider.reconnect();
     fleet.pass(10_000);
   });
 
@@ -180,6 +184,16 @@ describe("the dead leave", () => {
       unsteady!.die({ closes: true });
       fleet.pass(10);
     }
+  });
+
+  property("after their linger if a balancer restarts, and all others are back in a second", (seed) => {
+    const fleet = new Fleet(seed, machines(60), [kinds.nacos]);
+    const [dead, ...living] = fleet.providers;
+    dead!.dueMs = fleet.world.time.nowMs + 4_000;
+    for (const provider of fleet.providers) provider.breakConnection(4_000);
+    fleet.pass(1_000);
+    for (const provider of living) provider.reconnect();
+    fleet.passUntilTheDeadHaveLeft();
   });
 
   property("after five minutes if the whole fleet has died", (seed) => {

@@ -77,6 +77,10 @@ export class Provider {
     );
   }
 
+  reconnect(): void {
+    this.#send(this.#renewal(), () => {});
+  }
+
   /** Whether consumers of every protocol get it. */
   isListed(registry: MachineView): boolean {
     const instance = registry.instance(this.key);

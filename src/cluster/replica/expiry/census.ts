@@ -26,6 +26,9 @@ const connectionWindowMs = 10_000;
 /** By how much the members' reports of one event differ: usually, and on busy machines. */
 const [reportMs, slowReportMs] = [400, 2_000];
 
+/** Half of the Node client's linger. After a shorter outage, all clients are back in time without a hold. */
+export const lastingBreakMs = 2_000;
+
 export class Census {
   readonly #now: number;
   readonly #providers: readonly Provider[];
@@ -47,6 +50,11 @@ export class Census {
 
   get haveConnectionsBroken(): boolean {
     return this.#areBroken(brokenShare);
+  }
+
+  get haveConnectionsStayedBroken(): boolean {
+    const lasting = this.#broken.filter(({ wait }) => this.#now - wait.heardAt >= lastingBreakMs);
+    return areMostOf(lasting, this.#connected, brokenShare);
   }
 
   /** For how long after a break the reports of more breaks should be awaited. `instances`: the size of the fleet. */

@@ -15,15 +15,14 @@ import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import { LeaderProposal } from "../writes/leader-proposal.ts";
 import type { Proposals } from "../writes/proposals.ts";
-import { Census, censusSize } from "./census.ts";
+import { Census, censusSize, lastingBreakMs } from "./census.ts";
 import type { OwnTrouble } from "./own-trouble.ts";
 import { hasBreak, withPendingBreaks } from "./pending-breaks.ts";
 
 /** How often lasting trouble is written to the log. */
 const noteEveryMs = 1_000;
 
-/** The census after a broken connection waits this long, so that one census covers many. */
-const gatherBreaksMs = 250;
+const countBreaksEveryMs = 500;
 
 export class Expiry {
   readonly #options: ReplicaOptions;
@@ -36,7 +35,8 @@ export class Expiry {
   readonly #seen = new Map<string, Trouble & { readonly at: number }>();
   #nextLookMs = 0;
   #nextSearchMs = 0;
-  #countBreaksAtMs = Infinity;
+  #nextCountMs = 0;
+  #lastBreakMs = -Infinity;
 
   constructor(
     options: ReplicaOptions,
@@ -52,8 +52,7 @@ export class Expiry {
     this.#ownTrouble = ownTrouble;
     this.#proposal = new LeaderProposal(options.ports.clock, driver, proposals);
     proposals.onWrites = (batch) => {
-      if (this.#countBreaksAtMs === Infinity && hasBreak(batch))
-        this.#countBreaksAtMs = options.ports.clock.monotonicMs() + gatherBreaksMs;
+      if (hasBreak(batch)) this.#lastBreakMs = options.ports.clock.monotonicMs();
     };
   }
 
@@ -71,12 +70,8 @@ export class Expiry {
     if (nowMs >= this.#nextLookMs) {
       this.#nextLookMs = nowMs + settings.raft.tickMs;
       for (const trouble of this.#ownTrouble.look(nowMs)) this.#see(trouble, core.clusterTime(nowMs));
-      if (nowMs >= this.#countBreaksAtMs) {
-        this.#countBreaksAtMs = Infinity;
-        // At their deadline most providers may be back, and the others would look dead.
-        if (isLeader && this.#mayHold) this.#takeCensus(core.clusterTime(nowMs));
-      }
       if (!isLeader || !this.#mayHold) this.#seen.clear();
+      else this.#countBreaks(core.clusterTime(nowMs), nowMs);
     }
     if (!this.#proposal.isPossible) return;
     const now = core.clusterTime(nowMs);
@@ -95,6 +90,14 @@ export class Expiry {
     return isInForce("holds", registry) && registry.hasLeases && registry.expiry.mayHold;
   }
 
+  /** Before their deadline: by then most providers may be back, and the others would look dead. */
+  #countBreaks(now: number, nowMs: number): void {
+    if (nowMs < this.#nextCountMs || nowMs - this.#lastBreakMs > 2 * lastingBreakMs) return;
+    this.#nextCountMs = nowMs + countBreaksEveryMs;
+    const census = new Census(this.#applier.registry.expiry.providers(censusSize), now);
+    if (census.haveConnectionsStayedBroken) this.#see({ cause: "connections", member: null }, now);
+  }
+
   #mustExpire(now: number, nowMs: number): boolean {
     const { registry } = this.#applier;
     if ((registry.nextDeadline() ?? Infinity) > now || nowMs < this.#nextSearchMs) return false;
@@ -102,7 +105,9 @@ export class Expiry {
     const { expiry, instanceCount } = registry;
     const next = expiry.next(now);
     const wait = next?.wait ?? null;
-    const census = this.#takeCensus(now);
+    const providers = withPendingBreaks(expiry.providers(censusSize), this.#proposals.commands(), now);
+    const census = new Census(providers, now);
+    if (census.haveConnectionsBroken) this.#see({ cause: "connections", member: null }, now);
     if (census.isFleetSilent(wait)) this.#see({ cause: "silence", member: null }, now);
 
     if (wait?.kind === "connection" && now - wait.heardAt < census.breaksAwaitedMs(instanceCount)) {
@@ -113,14 +118,6 @@ export class Expiry {
     // The search takes time for each held instance.
     this.#nextSearchMs = nowMs + Math.min(Math.max(100, instanceCount / 50), 2_000);
     return false;
-  }
-
-  /** Sees trouble if many connections have broken. */
-  #takeCensus(now: number): Census {
-    const sample = this.#applier.registry.expiry.providers(censusSize);
-    const census = new Census(withPendingBreaks(sample, this.#proposals.commands(), now), now);
-    if (census.haveConnectionsBroken) this.#see({ cause: "connections", member: null }, now);
-    return census;
   }
 
   #see(trouble: Trouble, at: number): void {
