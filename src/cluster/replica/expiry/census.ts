@@ -26,7 +26,7 @@ const connectionWindowMs = 10_000;
 /** By how much the members' reports of one event differ: usually, and on busy machines. */
 const [reportMs, slowReportMs] = [400, 2_000];
 
-/** Half of the Node client's linger. After a shorter outage, all clients are back in time without a hold. */
+/** Half of the Node client's default linger. After a shorter outage, it is back in time without a hold. */
 export const lastingBreakMs = 2_000;
 
 export class Census {
