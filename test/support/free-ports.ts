@@ -12,7 +12,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isPortFree } from "../../src/cli/is-port-free.ts";
 
-const lowest = 10_000;
+/** Browsers and `fetch` refuse some ports. The highest of them is 10,080. */
+const lowest = 10_081;
 const highest = 32_000;
 
 const attempts = 100;
