@@ -90,7 +90,7 @@ export class Expiry {
     return isInForce("holds", registry) && registry.hasLeases && registry.expiry.mayHold;
   }
 
-  /** Before their deadline: by then most providers may be back, and the others would look dead. */
+  /** Counts broken connections early. At their deadline most providers may be back, and the rest would look dead. */
   #countBreaks(now: number, nowMs: number): void {
     if (nowMs < this.#nextCountMs || nowMs - this.#lastBreakMs > 2 * lastingBreakMs) return;
     this.#nextCountMs = nowMs + countBreaksEveryMs;

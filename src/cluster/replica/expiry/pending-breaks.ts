@@ -3,13 +3,13 @@
  * has not yet applied all of these reports when it takes the census, and a lost balancer would look like a few deaths.
  */
 
-import { joinNames } from "../../../base/lib/names.ts";
 import type { Command, CommandBatch } from "../../../state/machine/commands.ts";
 import type { Provider } from "../../../state/machine/expiry-view.ts";
+import { keyText } from "../../../state/registry/data/registration.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 
 /**
- * The providers, with a connection that broke at `now` for each whose break is among the `pending` commands. A provider
+ * Marks a provider as disconnected at `now` if a `pending` command reports that its connection broke. A provider
  * that already has a new connection counts too, because its old one did break.
  */
 export function withPendingBreaks(
@@ -17,10 +17,10 @@ export function withPendingBreaks(
   pending: IteratorObject<Command>,
   now: number,
 ): readonly Provider[] {
-  const broken = new Set(pending.flatMap(brokenIn).map(nameOf));
+  const broken = new Set(pending.flatMap(brokenIn).map(keyText));
   if (broken.size === 0) return providers;
   return providers.map((one) =>
-    one.wait.kind === "lease" && broken.has(nameOf(one.instance))
+    one.wait.kind === "lease" && broken.has(keyText(one.instance))
       ? { ...one, wait: { ...one.wait, kind: "connection", heardAt: now } }
       : one,
   );
@@ -33,8 +33,4 @@ export function hasBreak({ envelopes }: CommandBatch): boolean {
 function brokenIn(command: Command): readonly InstanceKey[] {
   if (command.kind === "presence" && command.change === "break") return command.instances;
   return command.kind === "deregister" && command.afterMs !== undefined ? [command] : [];
-}
-
-function nameOf({ namespace, service, id }: InstanceKey): string {
-  return joinNames(namespace, service, id);
 }
