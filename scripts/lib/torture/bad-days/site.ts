@@ -26,7 +26,7 @@ const offsets = {
   nacosGrpc: 6 + grpcPortOffset,
 };
 const gateways = ["consul", "etcd", "zookeeper", "nacos"] as const;
-const balanced = ["http", "consul", "etcd", "zookeeper", "nacosGrpc"] as const;
+const balanced = ["http", "consul", "etcd", "zookeeper", "nacos", "nacosGrpc"] as const;
 
 export interface Site extends Target {
   readonly members: readonly MemberProcess[];

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventTypes, type KeyValue } from "../../../../../src/protocols/etcd/messages.ts";
 import { EtcdConnection } from "../../../../../test/support/etcd-client.ts";
-import { port, repeat, type Protocol, type Target, urlOf } from "./protocol.ts";
+import { repeat, type Protocol, type Target, urlOf } from "./protocol.ts";
 
 const ttlMs = 10_000;
 /** The Go client sends a keep-alive that is due this often, until it has a response. */
@@ -54,7 +54,7 @@ async function keepAlive(channel: Channel, id: bigint): Promise<"expired" | "giv
 }
 
 /** Tries until a member has revoked the lease, or does not know it. */
-async function revoke(channel: Channel, id: bigint): Promise<void> {
+async function revoke(channel: Channel, id: bigint, signal: AbortSignal): Promise<void> {
   const isRevoked = (): Promise<boolean> =>
     channel()
       .ask("leaseRevoke", { id })
@@ -62,43 +62,49 @@ async function revoke(channel: Channel, id: bigint): Promise<void> {
         () => true,
         (error: Error) => error.message.includes("lease not found"),
       );
-  while (!(await isRevoked())) await sleep(retryMs);
+  while (!signal.aborted && !(await isRevoked())) await sleep(retryMs);
 }
 
 const keyOf = ({ key }: KeyValue): string => Buffer.from(key).toString();
-const hostOf = ({ value }: KeyValue): string => Buffer.from(value).toString().split(":")[0]!;
+const valueOf = ({ value }: KeyValue): string => Buffer.from(value).toString();
 
 export const etcd: Protocol = {
   title: "etcd",
-  provide(site, { service, host, gaveUp }) {
+  hasNamespaces: false,
+  ttlMs,
+  provide(site, { service, host, port, signal, gaveUp }) {
     const channel = channelTo(site);
-    return repeat(retryMs, async () => {
-      const { id } = await channel().ask("leaseGrant", { ttl: ttlMs / 1_000 });
-      await channel().ask("put", {
-        key: Buffer.from(`${service}/${id}`),
-        value: Buffer.from(`${host}:${port}`),
-        lease: id,
-      });
-      if ((await keepAlive(channel, id)) === "given up") gaveUp();
-      await revoke(channel, id);
-      await sleep(retryMs);
-    });
+    return repeat(
+      retryMs,
+      async () => {
+        const { id } = await channel().ask("leaseGrant", { ttl: ttlMs / 1_000 });
+        await channel().ask("put", {
+          key: Buffer.from(`${service}/${id}`),
+          value: Buffer.from(`${host}:${port}`),
+          lease: id,
+        });
+        if ((await keepAlive(channel, id)) === "given up") gaveUp();
+        await revoke(channel, id, signal);
+        await sleep(retryMs);
+      },
+      signal,
+    );
   },
-  consume(site, service, deliver) {
+  consume(site, { service }, deliver) {
     const channel = channelTo(site);
     const range = { key: Buffer.from(`${service}/`), rangeEnd: Buffer.from(`${service}0`) };
     return repeat(retryMs, async () => {
       const { kvs, header } = await channel().ask("range", range);
-      const hosts = new Map(kvs.map((kv) => [keyOf(kv), hostOf(kv)]));
+      const addresses = new Map(kvs.map((kv) => [keyOf(kv), valueOf(kv)]));
       const watch = channel().watch();
       watch.send({ create: { ...range, startRevision: header!.revision + 1 } });
       for (;;) {
-        deliver([...hosts.values()]);
+        deliver([...addresses.values()]);
         const { events, canceled } = await watch.next();
         if (canceled) return watch.end();
         for (const { type, kv } of events) {
-          if (type === eventTypes.put) hosts.set(keyOf(kv!), hostOf(kv!));
-          else hosts.delete(keyOf(kv!));
+          if (type === eventTypes.put) addresses.set(keyOf(kv!), valueOf(kv!));
+          else addresses.delete(keyOf(kv!));
         }
       }
     });

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "../../../../../test/support/wait-for.ts";
 import { httpCaller } from "./http.ts";
-import { port, repeat, type Protocol, urlOf } from "./protocol.ts";
+import { repeat, type Protocol, urlOf } from "./protocol.ts";
 
 const timeoutMs = 8_000;
 const heartbeatMs = 30_000;
@@ -12,13 +12,20 @@ const fetchMs = 3_000;
 
 interface Listing {
   readonly application: {
-    readonly instance: readonly { readonly hostName: string; readonly status: string }[];
+    readonly instance: readonly {
+      readonly hostName: string;
+      readonly port: { readonly $: number };
+      readonly status: string;
+    }[];
   };
 }
 
 export const eureka: Protocol = {
   title: "Eureka",
-  async provide(site, { service, host }) {
+  hasNamespaces: true,
+  ttlMs: 90_000,
+  pollMs: fetchMs,
+  async provide(site, { service, host, port, signal }) {
     const call = httpCaller(urlOf(site, "http"), site.token, timeoutMs);
     const path = `/eureka/apps/${service.toUpperCase()}`;
     const instance = {
@@ -31,17 +38,23 @@ export const eureka: Protocol = {
     const register = async (): Promise<boolean> => (await call("POST", path, { instance })).status === 204;
     await waitFor(register, { what: `${service} is registered`, everyMs: 1_000 });
     await sleep(Math.random() * heartbeatMs);
-    await repeat(heartbeatMs, async () => {
-      if ((await call("PUT", `${path}/${host}`)).status === 404) await register();
-    });
+    await repeat(
+      heartbeatMs,
+      async () => {
+        if ((await call("PUT", `${path}/${host}`)).status === 404) await register();
+      },
+      signal,
+    );
   },
-  consume(site, service, deliver) {
+  consume(site, { service }, deliver) {
     const call = httpCaller(urlOf(site, "http"), site.token, timeoutMs);
     return repeat(fetchMs, async () => {
       const response = await call("GET", `/eureka/apps/${service.toUpperCase()}`);
       if (response.status === 404) return deliver([]);
       const { instance } = (JSON.parse(response.body) as Listing).application;
-      deliver(instance.filter(({ status }) => status === "UP").map(({ hostName }) => hostName));
+      deliver(
+        instance.filter(({ status }) => status === "UP").map(({ hostName, port }) => `${hostName}:${port.$}`),
+      );
     });
   },
 };

@@ -4,13 +4,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { NacosSession } from "../../../../../test/support/nacos-client.ts";
 import { checkEveryMs } from "../../../bench/nacos-connection.ts";
 import { java } from "../../../bench/reconnect/subscribers.ts";
-import { port, repeat, within, type Protocol, type Target, urlOf } from "./protocol.ts";
+import { repeat, within, type Protocol, type Target, urlOf } from "./protocol.ts";
 
 const retryMsMax = 5_000;
 
 interface ServiceInfo {
   readonly lastRefTime: number;
-  readonly hosts: readonly { readonly ip: string; readonly healthy: boolean }[];
+  readonly hosts: readonly { readonly ip: string; readonly port: number; readonly healthy: boolean }[];
 }
 
 type Take = (list: ServiceInfo) => void;
@@ -51,16 +51,26 @@ async function untilUnhealthy(session: NacosSession): Promise<void> {
   }
 }
 
-async function run(site: Target, type: string, fields: object, take: Take = () => {}): Promise<void> {
+async function run(
+  site: Target,
+  type: string,
+  fields: object,
+  { take = () => {}, signal }: { readonly take?: Take; readonly signal?: AbortSignal },
+): Promise<void> {
   let session = await connect(site);
   let doneOn: NacosSession | null = null;
-  void repeat(java.redoEveryMs, async () => {
-    const asked = session;
-    if (asked !== doneOn && (await succeeds(asked, type, fields))) doneOn = asked;
-  });
+  void repeat(
+    java.redoEveryMs,
+    async () => {
+      const asked = session;
+      if (asked !== doneOn && (await succeeds(asked, type, fields))) doneOn = asked;
+    },
+    signal,
+  );
   for (;;) {
     const old = session;
     await Promise.race([hear(old, take).catch(() => {}), untilUnhealthy(old)]);
+    if (signal?.aborted === true) return old.kill();
     session = await connect(site);
     old.kill();
   }
@@ -68,22 +78,32 @@ async function run(site: Target, type: string, fields: object, take: Take = () =
 
 export const nacos: Protocol = {
   title: "Nacos",
-  provide: (site, { service, host }) =>
-    run(site, "InstanceRequest", {
-      serviceName: service,
-      type: "registerInstance",
-      instance: { ip: host, port },
-    }),
-  consume(site, serviceName, deliver) {
+  hasNamespaces: true,
+  ttlMs: 30_000,
+  lingerMs: 250,
+  provide: (site, { service, host, port, signal }) =>
+    run(
+      site,
+      "InstanceRequest",
+      {
+        serviceName: service,
+        type: "registerInstance",
+        instance: { ip: host, port },
+      },
+      { signal },
+    ),
+  consume(site, { service: serviceName }, deliver) {
     let newest = 0;
     return run(
       site,
       "SubscribeServiceRequest",
       { serviceName, subscribe: true },
-      ({ lastRefTime, hosts }) => {
-        if (lastRefTime < newest) return;
-        newest = lastRefTime;
-        deliver(hosts.filter(({ healthy }) => healthy).map(({ ip }) => ip));
+      {
+        take({ lastRefTime, hosts }) {
+          if (lastRefTime < newest) return;
+          newest = lastRefTime;
+          deliver(hosts.filter(({ healthy }) => healthy).map(({ ip, port }) => `${ip}:${port}`));
+        },
       },
     );
   },

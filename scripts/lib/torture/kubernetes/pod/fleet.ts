@@ -14,6 +14,7 @@ import { Counter } from "./counter.ts";
 const protocols = [consulTtl, nacos, etcd, zooKeeper, node];
 const dnsEveryMs = 500;
 const newForMs = 5_000;
+const [namespace, port] = ["default", 8080];
 
 interface Service {
   readonly name: string;
@@ -41,7 +42,10 @@ export class Fleet {
     this.#services = protocols.map((protocol) => {
       const name = `${protocol.title.toLowerCase().replace(" ", "-")}.rpc`;
       const service = { name, protocol, hosts: [] };
-      void protocol.consume(target, name, this.#consumer(protocol.title, service));
+      const deliverHosts = this.#consumer(protocol.title, service);
+      void protocol.consume(target, { namespace, service: name }, (addresses) =>
+        deliverHosts(addresses.map((address) => address.split(":")[0]!)),
+      );
       const deliver = withoutNewHosts(this.#consumer("DNS", service));
       const query = async (): Promise<void> => deliver(await resolve(dnsAddress, name));
       void repeat(dnsEveryMs, () => this.queries.count(`the query for ${name}`, query));
@@ -61,7 +65,14 @@ export class Fleet {
     for (const [i, { name, protocol, hosts }] of this.#services.entries()) {
       const host = `127.0.${i + 1}.${hosts.length + 1}`;
       hosts.push(host);
-      void protocol.provide(this.#target, { service: name, host, gaveUp: () => this.#losses.gaveUp(host) });
+      void protocol.provide(this.#target, {
+        namespace,
+        service: name,
+        host,
+        port,
+        signal: new AbortController().signal,
+        gaveUp: () => this.#losses.gaveUp(host),
+      });
     }
   }
 

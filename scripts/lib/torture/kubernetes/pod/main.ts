@@ -19,7 +19,7 @@ const deliveryMs = 3_000;
 
 const target: Target = {
   host: "rollcall",
-  ports: { http: 7401, consul: 8500, etcd: 2379, zookeeper: 2181, nacosGrpc: 9848 },
+  ports: { http: 7401, consul: 8500, etcd: 2379, zookeeper: 2181, nacos: 8848, nacosGrpc: 9848 },
   hasTls: true,
   token: process.env["ROLLCALL_TOKEN"]!.trim(),
 };
