@@ -7,7 +7,7 @@
  */
 
 /** The newest version that this release knows. Raise it with the first new rule after a release. */
-export const commandVersion = 9;
+export const commandVersion = 10;
 
 /** Each rule, and the version that brought it. */
 export const ruleVersions = {
@@ -144,6 +144,9 @@ export const ruleVersions = {
   agents: 9,
   /** The commands on logins, and the person in envelopes and in the audit trail. */
   logins: 9,
+
+  /** As `barrier`, for release 1.1.0. */
+  fourthBarrier: 10,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -14,6 +14,7 @@ const kinds = [
   ["barrier", "barrier"],
   ["secondBarrier", "advice"],
   ["thirdBarrier", "advice-9"],
+  ["fourthBarrier", "advice-10"],
 ] as const satisfies readonly (readonly [Rule, string])[];
 
 export class Barrier extends Recorded {

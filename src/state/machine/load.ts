@@ -157,6 +157,7 @@ class Loading {
       case "holds":
         decode(value, key, (fields) => state.registry.holds.read(fields));
         return state.registry.holds;
+      case "advice-10":
       case "advice-9":
       case "advice":
       case "barrier":

@@ -10,6 +10,7 @@
  * - `event` and `idempotency` need all other records, so they are read in a second pass. It ends after `idempotency`.
  */
 export const recordKinds = [
+  "advice-10",
   "advice-9",
   "advice",
   "barrier",
