@@ -60,15 +60,21 @@ const languages: readonly Language[] = [
   },
 ];
 
-const sources = fileURLToPath(new URL(".", import.meta.url));
+export const sources = fileURLToPath(new URL(".", import.meta.url));
 /** Packages stay here, so that only the first run downloads them. */
 const builds = fileURLToPath(new URL("../../node_modules/.cache/compatibility", import.meta.url));
 
-/** Builds the program in a folder beside this file, such as `consul/go`. Returns the command that starts it. */
-export function build(context: TestContext, folder: string): string {
+/** `folder`: beside this file, such as `consul/go`. */
+export function languageOf(folder: string): Language {
   const language = languages.find(({ file }) => existsSync(join(sources, folder, file)));
   if (language === undefined)
     throw new Error(`${folder} has no ${languages.map(({ file }) => file).join(" or ")}`);
+  return language;
+}
+
+/** Builds the program in a folder beside this file, such as `consul/go`. Returns the command that starts it. */
+export function build(context: TestContext, folder: string): string {
+  const language = languageOf(folder);
   needs(context, ...language.needs);
   const place = join(builds, folder);
   mkdirSync(place, { recursive: true });
