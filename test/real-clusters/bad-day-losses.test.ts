@@ -31,3 +31,12 @@ test("a lease that was given up excuses one disappearance, if the provider retur
   deliver(["b"]);
   expect(losses.outcome(0)).toMatchObject({ lost: 1, givenUp: 1 });
 });
+
+test("a provider that has died is no loss", () => {
+  const [losses, living] = [new Losses(), ["a", "b"]];
+  const deliver = losses.consumer(living);
+  deliver(["a", "b"]);
+  living.pop();
+  deliver(["a"]);
+  expect(isGood(losses.outcome(0))).toBe(true);
+});

@@ -1,8 +1,11 @@
 // What ./scripts/torture runs.
 
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { days } from "./bad-days/days.ts";
 import { badDays } from "./bad-days/run.ts";
+import { allowanceMs } from "./bad-days/stays.ts";
 import { brokenDisks } from "./broken-disk-run.ts";
 import { networkFaults } from "./network-run.ts";
 import { powerLosses } from "./power-run.ts";
@@ -10,7 +13,7 @@ import { kills, type Run } from "./runs.ts";
 import { Tally } from "./tally.ts";
 
 const help = `Usage: ./scripts/torture KIND [--count N] [--seed S] [--seconds T]
-       ./scripts/torture bad-days [--days DAY,...] [--at-once N] [--no-holds]
+       ./scripts/torture bad-days [--days DAY,...] [--at-once N] [--no-holds | --compare] [--checkout DIR] [--real]
        ./scripts/torture kubernetes --help
 
 Breaks a real cluster of three members again and again while clients write, read and watch. Compares what the members
@@ -26,15 +29,23 @@ answer and hold with what was acknowledged. Exits with status 1 if something ack
   --seconds T  ends after this time
   --help       this text
 
-bad-days gives each day three members with tokens, a balancer, and living providers and consumers of each protocol.
-Exits with status 1 if a consumer loses a provider, unless that provider gave up its own lease and returns. Needs gcc.
+bad-days gives each day three members with tokens, a balancer, and providers and consumers of each protocol. On a bad
+day the registry has trouble, and on an ordinary day providers die. Consumers call the providers of their list in turn,
+without retries. A dead address, a wrong service and an empty list each count as a failed call. Needs gcc.
 
-  --days DAY,...  all by default:
+A day fails if a consumer loses a living provider, unless that provider gave up its own lease and returns. It also fails
+if a dead provider stays listed beyond the day's bound. Delivery may add ${allowanceMs / 1_000} s, and the interval of a consumer that polls.
+Exits with status 1 if a day fails.
+
+  --days DAY,...  all by default. "bad" and "ordinary" stand for all days of that kind:
 ${Object.entries(days)
-  .map(([name, { title }]) => `      ${name.padEnd(18)}${title}`)
+  .map(([name, { kind, title }]) => `      ${name.padEnd(18)}${kind.padEnd(10)}${title}`)
   .join("\n")}
   --at-once N     how many days run at the same time; 3 by default, which is the limit for two cores
-  --no-holds      turns holds off, to show what they prevent`;
+  --no-holds      turns holds off, to show what they prevent
+  --compare       plays each day with and without holds, and prints both. Only the day with holds can fail
+  --checkout DIR  runs the members and agents of another checkout, such as the last release. It needs its dependencies
+  --real          runs the real clients of Nacos, etcd and ZooKeeper instead of imitations. Needs Go, Java and Maven`;
 
 const runs: Readonly<Record<string, Run>> = {
   kill: kills,
@@ -57,6 +68,9 @@ const { values, positionals } = parseArgs({
     days: text,
     "at-once": text,
     "no-holds": { type: "boolean" },
+    compare: { type: "boolean" },
+    checkout: text,
+    real: { type: "boolean" },
     help: { type: "boolean" },
   },
   allowPositionals: true,
@@ -66,15 +80,27 @@ const run = runs[kind];
 const count = Number(values.count ?? 100);
 const seed = Number(values.seed ?? Date.now() % 1_000_000);
 const seconds = Number(values.seconds ?? Infinity);
-const names = values.days?.split(",") ?? Object.keys(days);
+const names = (values.days ?? "bad,ordinary").split(",").flatMap((word) => {
+  const ofKind = Object.keys(days).filter((name) => days[name]!.kind === word);
+  return ofKind.length > 0 ? ofKind : word;
+});
 const atOnce = Number(values["at-once"] ?? 3);
 if (
   kind === "bad-days" &&
   values.help !== true &&
   atOnce >= 1 &&
   names.every((name) => Object.hasOwn(days, name))
-)
-  process.exit((await badDays({ names, atOnce, hasHolds: values["no-holds"] !== true })) ? 0 : 1);
+) {
+  const checkout = resolve(values.checkout ?? join(import.meta.dirname, "../../.."));
+  if (!["src/cli/main.ts", "node_modules"].every((path) => existsSync(join(checkout, path)))) {
+    console.error(
+      `${checkout} is no checkout of Rollcall with its dependencies. Check the path, and run npm ci there.`,
+    );
+    process.exit(2);
+  }
+  const holds = values.compare === true ? [true, false] : [values["no-holds"] !== true];
+  process.exit((await badDays({ names, atOnce, holds, checkout, isReal: values.real === true })) ? 0 : 1);
+}
 if (values.help === true || run === undefined || !(count > 0 && seconds > 0 && Number.isInteger(seed))) {
   console.log(help);
   process.exit(values.help === true ? 0 : 2);

@@ -1,8 +1,9 @@
 /** A TCP balancer between all clients and the members. It checks readiness as the manual's HAProxy does. */
 
 import { once } from "node:events";
-import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Death } from "./bounds.ts";
 
 /** HAProxy's defaults: how many checks in a row take a member out, and back in. */
 const [fall, rise] = [3, 2];
@@ -14,13 +15,27 @@ const retransmitMsMax = 5_000;
 /** Down: connections break. Cut off: nothing arrives, not even the end of a connection. */
 type State = "up" | "down" | "cut off";
 
+/** A port for clients, and the port of each member behind it. */
+export interface Route {
+  readonly port: number;
+  readonly targets: readonly number[];
+}
+
+/** The connections that arrive at one address of the balancer. */
+interface Entrance {
+  readonly clients: Set<Socket>;
+  isSilent: boolean;
+}
+
 export class Balancer {
+  readonly #routes: readonly (Route & { turn: number })[];
   readonly #isReady: boolean[];
   readonly #sockets = new Set<Socket>();
   #state: State = "up";
   #change = Promise.withResolvers<void>();
 
-  constructor(memberUrls: readonly string[]) {
+  constructor(memberUrls: readonly string[], routes: readonly Route[]) {
+    this.#routes = routes.map((route) => ({ ...route, turn: 0 }));
     this.#isReady = memberUrls.map(() => true);
     for (const [i, url] of memberUrls.entries()) void this.#check(i, url);
   }
@@ -39,24 +54,40 @@ export class Balancer {
     await sleep(Math.random() * retransmitMsMax);
   }
 
-  /** `targets`: one port of each member. Resolves with the port for clients. */
-  async listen(targets: readonly number[]): Promise<number> {
-    let turn = 0;
-    const choose = (): number | undefined => {
-      const ready = targets.filter((_, i) => this.#isReady[i] === true && this.#state !== "down");
-      turn += 1;
-      return ready[turn % ready.length];
+  /**
+   * Serves one client at `host`. `pinned`: the index of the only member that it uses. Resolves with the function that
+   * ends its connections. The members notice a kill, but hear nothing of a client that has vanished.
+   */
+  async listen(host: string, pinned?: number): Promise<(death: Death) => void> {
+    const entrance: Entrance = { clients: new Set(), isSilent: false };
+    const isUsable = (i: number): boolean =>
+      this.#state !== "down" && (pinned === undefined ? this.#isReady[i] === true : i === pinned);
+    const servers = this.#routes.map((route) => {
+      const choose = (): number | undefined => {
+        const usable = route.targets.filter((_, i) => isUsable(i));
+        route.turn += 1;
+        return usable[route.turn % usable.length];
+      };
+      return createServer({ noDelay: true }, (client) => this.#relay(client, entrance, choose)).listen(
+        route.port,
+        host,
+      );
+    });
+    await Promise.all(servers.map((server) => once(server, "listening")));
+    return (death) => {
+      entrance.isSilent = death === "vanished";
+      for (const server of servers) server.close();
+      for (const client of entrance.clients) client.destroy();
     };
-    const server = createServer({ noDelay: true }, (client) => this.#relay(client, choose));
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    return (server.address() as AddressInfo).port;
   }
 
-  #relay(client: Socket, choose: () => number | undefined): void {
+  #relay(client: Socket, entrance: Entrance, choose: () => number | undefined): void {
+    entrance.clients.add(client);
+    client.on("close", () => entrance.clients.delete(client));
     let member: Socket | undefined;
     let queue: Promise<unknown> = Promise.resolve();
     const send = (arrive: () => unknown): void => {
-      queue = queue.then(() => this.crossed()).then(arrive);
+      queue = queue.then(() => this.crossed()).then(() => entrance.isSilent || arrive());
     };
     const forward = (from: Socket, to: () => Socket | undefined): void => {
       this.#sockets.add(from);

@@ -1,4 +1,4 @@
-/** Judges the lists that the consumers of one protocol get. All providers live, so each list should be complete. */
+/** Judges the lists that the consumers of one protocol get. Each list should have all living providers. */
 
 export interface Outcome {
   /** Providers that some consumer lost. */
@@ -16,10 +16,14 @@ export function isGood({ lost, recoveryMs }: Outcome): boolean {
 }
 
 interface View {
+  readonly living: readonly string[];
   listed: ReadonlySet<string>;
-  isComplete: boolean;
   /** A lease that was given up explains one disappearance. */
   readonly excuses: string[];
+}
+
+function isComplete({ living, listed }: View): boolean {
+  return living.every((address) => listed.has(address));
 }
 
 export class Losses {
@@ -31,32 +35,31 @@ export class Losses {
   #completeAtMs = 0;
 
   get isComplete(): boolean {
-    return this.#views.every(({ isComplete }) => isComplete);
+    return this.#views.every(isComplete);
   }
 
-  /** Adds a consumer of the providers on these hosts. Returns the function that takes each of its lists. */
-  consumer(hosts: readonly string[]): (list: readonly string[]) => void {
-    const view: View = { listed: new Set(), isComplete: false, excuses: [] };
+  /** Adds a consumer. The caller keeps `living` up to date. Returns the function that takes each of its lists. */
+  consumer(living: readonly string[]): (list: readonly string[]) => void {
+    const view: View = { living, listed: new Set(), excuses: [] };
     this.#views.push(view);
     return (list) => {
-      const gone = [...view.listed].filter((host) => !list.includes(host));
-      for (const host of gone) {
-        const excuse = view.excuses.indexOf(host);
+      const gone = [...view.listed].filter((address) => living.includes(address) && !list.includes(address));
+      for (const address of gone) {
+        const excuse = view.excuses.indexOf(address);
         if (excuse >= 0) view.excuses.splice(excuse, 1);
-        (excuse >= 0 ? this.#givenUp : this.#lost).add(host);
+        (excuse >= 0 ? this.#givenUp : this.#lost).add(address);
       }
       if (list.length === 0 && gone.length > 0) {
-        if (hosts.some((host) => this.#lost.has(host))) this.#emptyLists += 1;
+        if (living.some((address) => this.#lost.has(address))) this.#emptyLists += 1;
         else this.#emptyByGivingUp += 1;
       }
-      if (!view.isComplete) this.#completeAtMs = performance.now();
+      if (!isComplete(view)) this.#completeAtMs = performance.now();
       view.listed = new Set(list);
-      view.isComplete = hosts.every((host) => view.listed.has(host));
     };
   }
 
-  gaveUp(host: string): void {
-    for (const { excuses } of this.#views) excuses.push(host);
+  gaveUp(address: string): void {
+    for (const { excuses } of this.#views) excuses.push(address);
   }
 
   /** On a busy machine, clients give up leases before the fault begins. Those excuse nothing later. */

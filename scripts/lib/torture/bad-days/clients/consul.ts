@@ -45,8 +45,9 @@ function consume(site: Target, { service }: Service, deliver: Deliver): Promise<
 export const consulHttp: Protocol = {
   title: "Consul HTTP",
   hasNamespaces: true,
-  // The check's interval and its timeout.
-  ttlMs: 20_000,
+  // The check's interval, its timeout, and another timeout for the other voters' confirmation.
+  ttlMs: 30_000,
+  refusalMs: 10_000,
   consume,
   async provide(site, provider) {
     await register(site, provider, { HTTP: `http://${addressOf(provider)}/health`, Interval: "10s" });

@@ -1,4 +1,4 @@
-/** Imitates Eureka's Java client: a lease of 90 s, a heartbeat every 30 s, and a new registration after a 404. */
+/** Imitates Eureka's Java client: three heartbeats in each lease, and a new registration after a 404. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "../../../../../test/support/wait-for.ts";
@@ -6,7 +6,6 @@ import { httpCaller } from "./http.ts";
 import { repeat, type Protocol, urlOf } from "./protocol.ts";
 
 const timeoutMs = 8_000;
-const heartbeatMs = 30_000;
 /** Real consumers fetch every 30 s, so one of them would miss most short losses. */
 const fetchMs = 3_000;
 
@@ -20,20 +19,21 @@ interface Listing {
   };
 }
 
-export const eureka: Protocol = {
+export const eureka = (ttlMs: number): Protocol => ({
   title: "Eureka",
   hasNamespaces: true,
-  ttlMs: 90_000,
+  ttlMs,
   pollMs: fetchMs,
   async provide(site, { service, host, port, signal }) {
     const call = httpCaller(urlOf(site, "http"), site.token, timeoutMs);
+    const heartbeatMs = ttlMs / 3;
     const path = `/eureka/apps/${service.toUpperCase()}`;
     const instance = {
       instanceId: host,
       hostName: host,
       port,
       status: "UP",
-      leaseInfo: { durationInSecs: 90 },
+      leaseInfo: { durationInSecs: ttlMs / 1_000 },
     };
     const register = async (): Promise<boolean> => (await call("POST", path, { instance })).status === 204;
     await waitFor(register, { what: `${service} is registered`, everyMs: 1_000 });
@@ -57,4 +57,4 @@ export const eureka: Protocol = {
       );
     });
   },
-};
+});

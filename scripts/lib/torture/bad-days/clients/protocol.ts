@@ -50,6 +50,8 @@ export interface Protocol {
   readonly ttlMs: number;
   /** The usual time after a kill, if a provider lives by its connection. */
   readonly lingerMs?: number;
+  /** The usual time after a kill, if the members probe a provider. */
+  readonly refusalMs?: number;
   /** How often a consumer asks, if it gets no pushes. */
   readonly pollMs?: number;
   /** Neither promise has to resolve. A rejection ends the day with an error, unless the provider has died. */
