@@ -15,7 +15,9 @@ import (
 )
 
 func main() {
+	// Both libraries would log each failed call of each client.
 	logx.Disable()
+	os.Setenv("ETCD_CLIENT_DEBUG", "error")
 	wrapRoundRobin()
 	stops := map[string]context.CancelFunc{}
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {

@@ -4,6 +4,7 @@ import java.net.URI;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CountDownLatch;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.imps.CuratorFrameworkState;
@@ -23,7 +24,7 @@ public class Main {
     for (String line = input.readLine(); line != null; line = input.readLine()) {
       String[] words = line.split(" ");
       String id = words[1];
-      CuratorFramework client = clients.computeIfAbsent(id, unused -> connect(words[2], words[3]));
+      CuratorFramework client = clients.computeIfAbsent(id, unused -> newClient(words[2], words[3]));
       switch (words[0]) {
         case "provide" -> inBackground(() -> provide(id, client, words[4], URI.create("//" + words[5])));
         case "consume" -> inBackground(() -> consume(id, client, words[4]));
@@ -44,14 +45,12 @@ public class Main {
     }).start();
   }
 
-  static CuratorFramework connect(String registry, String token) {
+  static CuratorFramework newClient(String registry, String token) {
     // Curator has no default retry policy. This one is from its "Getting Started".
-    CuratorFramework client = CuratorFrameworkFactory.builder()
+    return CuratorFrameworkFactory.builder()
         .connectString(registry).retryPolicy(new ExponentialBackoffRetry(1000, 3))
         .authorization("digest", ("any:" + token).getBytes())
         .build();
-    client.start();
-    return client;
   }
 
   static ServiceDiscovery<Void> discovery(CuratorFramework client) throws Exception {
@@ -61,9 +60,14 @@ public class Main {
   }
 
   static Void provide(String id, CuratorFramework client, String service, URI own) throws Exception {
+    CountDownLatch connected = new CountDownLatch(1);
     client.getConnectionStateListenable().addListener((unused, state) -> {
+      if (state.isConnected()) connected.countDown();
       if (state == ConnectionState.LOST) System.out.println("gave-up " + id);
     });
+    client.start();
+    // On each connection, Curator deletes a registered provider and creates it again. The start must not count as a loss.
+    connected.await();
     ServiceInstance<Void> instance = ServiceInstance.<Void>builder()
         .name(service).address(own.getHost()).port(own.getPort()).build();
     ServiceDiscovery<Void> discovery = discovery(client);
@@ -80,6 +84,7 @@ public class Main {
 
   /** A ServiceProvider chooses from such a cache. */
   static Void consume(String id, CuratorFramework client, String service) throws Exception {
+    client.start();
     ServiceCache<Void> cache = discovery(client).serviceCacheBuilder().name(service).build();
     ServiceCacheListener listener = new ServiceCacheListener() {
       public synchronized void cacheChanged() {
