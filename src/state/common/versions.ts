@@ -147,6 +147,8 @@ export const ruleVersions = {
 
   /** As `barrier`, for release 1.1.0. */
   fourthBarrier: 10,
+  /** The event of a removal, a replacement, or a new address or version has the instance as it was before. */
+  previousInEvents: 10,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

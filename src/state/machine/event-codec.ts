@@ -3,7 +3,13 @@
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import type { RegistryEvent } from "./commands.ts";
 import { changeFields, readChange } from "../keyspace/codec.ts";
-import { readKey, readSplit, readWholeInstance, serviceEventFields } from "../registry/codec.ts";
+import {
+  readKey,
+  readPrevious,
+  readSplit,
+  readWholeInstance,
+  serviceEventFields,
+} from "../registry/codec.ts";
 
 /** Everything but the revision: records have it in their key. */
 export function eventFields(event: RegistryEvent): readonly unknown[] {
@@ -15,10 +21,16 @@ export function readEvent(revision: number, fields: FieldReader): RegistryEvent 
   const type = fields.oneOf(["put", "delete", "service", "keys"]);
   switch (type) {
     case "put":
-      return { type, revision, instance: fields.nested("instance", readWholeInstance) };
+      return {
+        type,
+        revision,
+        instance: fields.nested("instance", readWholeInstance),
+        ...readPrevious(fields),
+      };
     case "delete": {
       const { namespace, service, id } = fields.nested("key", readKey);
-      return { type, revision, namespace, service, id, reason: fields.oneOf(["deregistered", "expired"]) };
+      const reason = fields.oneOf(["deregistered", "expired"]);
+      return { type, revision, namespace, service, id, reason, ...readPrevious(fields) };
     }
     case "service":
       return {

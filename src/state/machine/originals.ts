@@ -40,10 +40,13 @@ export class Originals {
   /** After all instances and keys of the state, in order of revision. */
   event(event: RegistryEvent): RegistryEvent {
     const earlier = this.#earlier?.events.find(event.revision);
+    const known = earlier && "previous" in earlier ? earlier.previous : undefined;
+    const previous = "previous" in event && { previous: this.#instance(event.previous, known) };
     if (event.type === "put") {
       const instance = this.#instance(event.instance, earlier?.type === "put" ? earlier.instance : undefined);
-      return { ...event, instance };
+      return { ...event, instance, ...previous };
     }
+    if (event.type === "delete") return { ...event, ...previous };
     if (event.type !== "keys") return event;
     const changes = earlier?.type === "keys" ? earlier.changes : [];
     return { ...event, changes: event.changes.map((change, i) => this.#change(change, changes[i])) };

@@ -13,7 +13,7 @@ import {
   readDeclaredCheck,
   readProbe,
 } from "./check-codec.ts";
-import type { Monitoring, ServiceEvent } from "./commands.ts";
+import type { Monitoring, Previous, ServiceEvent } from "./commands.ts";
 import {
   instanceStatuses,
   plainHealth,
@@ -158,9 +158,9 @@ export function upToLastSet(fields: readonly unknown[]): readonly unknown[] {
 export function serviceEventFields(event: ServiceEvent): readonly unknown[] {
   switch (event.type) {
     case "put":
-      return [event.type, wholeInstanceFields(event.instance)];
+      return [event.type, wholeInstanceFields(event.instance), ...previousFields(event)];
     case "delete":
-      return [event.type, keyFields(event), event.reason];
+      return [event.type, keyFields(event), event.reason, ...previousFields(event)];
     case "service":
       return [
         event.type,
@@ -170,6 +170,15 @@ export function serviceEventFields(event: ServiceEvent): readonly unknown[] {
         ...splitFields(event.trafficSplit ?? []),
       ];
   }
+}
+
+/** One field, or none if the event has no previous instance. */
+function previousFields({ previous }: Previous): readonly unknown[] {
+  return previous === undefined ? [] : [wholeInstanceFields(previous)];
+}
+
+export function readPrevious(fields: FieldReader): Previous {
+  return fields.hasMore() ? { previous: fields.nested("previous", readWholeInstance) } : {};
 }
 
 /** All fields except the key: records have it in their own key. */

@@ -215,10 +215,17 @@ export type RegistryResult = RegistrySuccess | Failure;
 
 export type DeleteReason = "deregistered" | "expired";
 
+/** For protocols whose clients find a cached instance by its address or version. */
+export interface Previous {
+  /** The instance before it was removed, replaced, or given another address or version. Absent before the rule `previousInEvents`. */
+  readonly previous?: Instance;
+}
+
 /** A visible change of an instance or a service, as watches deliver it. */
 export type ServiceEvent =
-  | { readonly type: "put"; readonly revision: number; readonly instance: Instance }
-  | ({ readonly type: "delete"; readonly revision: number; readonly reason: DeleteReason } & InstanceKey)
+  | ({ readonly type: "put"; readonly revision: number; readonly instance: Instance } & Previous)
+  | ({ readonly type: "delete"; readonly revision: number; readonly reason: DeleteReason } & InstanceKey &
+      Previous)
   /** A change of the service itself: its settings or its protection. It carries the new state of both. */
   | {
       readonly type: "service";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { eventLimits } from "../../../src/state/machine/events.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { numberKey } from "../../../src/state/common/records.ts";
-import { aKey, register, renewOne } from "../../support/commands.ts";
+import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
 import { anEnvelope, Harness } from "./harness.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 
@@ -40,10 +40,29 @@ test("there are no events after the newest revision", () => {
 test("a replaced registration is one put event", () => {
   const harness = new Harness();
   harness.ok(register("a"));
+  const previous = harness.find(aKey("a"));
   harness.ok({ ...register("a"), session: "s2" });
   expect(harness.registry.eventsSince(1)).toEqual([
-    { type: "put", revision: 2, instance: harness.find(aKey("a")) },
+    { type: "put", revision: 2, instance: harness.find(aKey("a")), previous },
   ]);
+});
+
+test("the event of a removal or a new address has the previous instance, from the upgrade on and after a restart", () => {
+  const harness = new Harness(versionBefore("previousInEvents"));
+  const moveAndRemove = (id: string): void => {
+    harness.ok(register(id, { port: 1 }));
+    harness.ok(register(id, { port: 2 }));
+    harness.ok({ ...renewOne(id), status: "down" });
+    harness.ok(deregister(id));
+  };
+  moveAndRemove("a");
+  harness.version = commandVersion;
+  moveAndRemove("b");
+  const previousPorts = (): unknown =>
+    harness.registry.eventsSince(0)?.map((event) => ("previous" in event ? event.previous.declared.port : 0));
+  expect(previousPorts()).toEqual([0, 0, 0, 0, 0, 1, 0, 2]);
+  harness.restart();
+  expect(previousPorts()).toEqual([0, 0, 0, 0, 0, 1, 0, 2]);
 });
 
 test("events are kept whatever their age, also those of an upgraded cluster", () => {
@@ -64,7 +83,8 @@ test("events of instances with much text are fewer, so that they fit into memory
   const harness = new Harness();
   const tags = (i: number): string[] =>
     Array.from({ length: textChars / tagChars }, (_, tag) => `${tag} ${i}`.padEnd(tagChars));
-  const most = Math.floor(eventLimits.bytes / (textChars + 512 + 32 * tags(0).length));
+  // A replacement also has the previous instance.
+  const most = Math.floor(eventLimits.bytes / (2 * (textChars + 512 + 32 * tags(0).length)));
   for (let i = 0; i < most + 2; i += 1) harness.ok(register("a", { tags: tags(i) }));
   const check = (): void => expect(harness.registry.compactedRevision).toBe(2);
   check();
@@ -79,7 +99,7 @@ test("events of instances with many short pairs of metadata are fewer too, from 
   const write = (i: number): unknown => harness.ok(register("a", { metadata, weight: i }));
   for (let i = 0; i < 1_400; i += 1) write(i);
   expect(harness.registry.compactedRevision).toBe(0);
-  harness.version = commandVersion;
+  harness.version = versionBefore("previousInEvents");
   write(0);
   const kept = Math.floor(eventLimits.bytes / (512 + 500 * (4 + 96)));
   expect(harness.registry.eventsSince(harness.registry.compactedRevision)).toHaveLength(kept);
@@ -93,7 +113,7 @@ test("events of an instance with a large override are fewer too, from the upgrad
   harness.ok({ kind: "setOverride", ...aKey("a"), override });
   for (let i = 0; i < 600; i += 1) harness.ok(register("a", { weight: i }));
   expect(harness.registry.compactedRevision).toBe(0);
-  harness.version = commandVersion;
+  harness.version = versionBefore("previousInEvents");
   harness.ok(register("a"));
   const kept = harness.registry.revision - harness.registry.compactedRevision;
   expect(kept).toBe(Math.floor(eventLimits.bytes / (512 + 128 + 8 * (32 + tagChars))));

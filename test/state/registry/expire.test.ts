@@ -15,7 +15,7 @@ test("an instance expires at its deadline and not a millisecond before", () => {
   expect(harness.ids()).toEqual(["a"]);
   expect(harness.pass(1).expired).toBe(1);
   expect(harness.ids()).toEqual([]);
-  expect(harness.events).toEqual([{ type: "delete", revision: 2, reason: "expired", ...aKey("a") }]);
+  expect(harness.events).toMatchObject([{ type: "delete", revision: 2, reason: "expired", ...aKey("a") }]);
 });
 
 test("only an expire command removes overdue instances", () => {

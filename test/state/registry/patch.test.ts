@@ -63,7 +63,7 @@ test.each(cases)(
     const result = harness.ok(patch(changes));
     expect(result).toMatchObject({ changed: true, revision: 2 });
     expect(result.instance).toEqual({ ...before, revision: 2, declared: { ...before.declared, ...after } });
-    expect(harness.events).toEqual([{ type: "put", revision: 2, instance: result.instance }]);
+    expect(harness.events).toMatchObject([{ type: "put", revision: 2, instance: result.instance }]);
   },
 );
 

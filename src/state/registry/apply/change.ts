@@ -6,7 +6,7 @@
 import { authorInWords } from "../../../base/lib/person.ts";
 import { failure, type Failure } from "../../common/failure.ts";
 import type { Sender } from "../../common/shared-state.ts";
-import type { DeleteReason, ServiceEvent } from "../commands.ts";
+import type { DeleteReason, Previous, ServiceEvent } from "../commands.ts";
 import { isNode, nodeOf, type Instance, type InstanceKey } from "../model.ts";
 import { HistoryLine } from "../data/history.ts";
 import { inheritedFrom, oldestOf } from "../data/nodes.ts";
@@ -133,17 +133,32 @@ export function changeInstance(
   const service = state.catalog.serviceOf(registration.instance);
   const revision = state.nextRevision();
   registration.change?.leaveInstance(state.changed);
+  registration.change = null;
   const incarnation = changes.isNewRegistration === true ? revision : registration.instance.incarnation;
   const instance = makeInstance(state, { ...registration.instance, ...changes }, incarnation, revision);
+  const previous =
+    isReplacedOrMoved(registration.instance, instance) && asPrevious(state, registration.instance);
   const wasProtected = service.isProtected;
   state.unindex(registration);
   service.replace(registration, instance);
   state.index(registration);
   state.changed.put(registration);
-  announce(context, service, { type: "put", revision, instance }, registration, note);
+  announce(context, service, { type: "put", revision, instance, ...previous }, registration, note);
   announceProtection(context, service, wasProtected);
   followNode(context, instance);
   return instance;
+}
+
+function isReplacedOrMoved(before: Instance, after: Instance): boolean {
+  const parts = ["host", "port", "scheme", "version"] as const;
+  return (
+    before.incarnation !== after.incarnation ||
+    parts.some((part) => before.declared[part] !== after.declared[part])
+  );
+}
+
+function asPrevious(state: RegistryState, previous: Instance): Previous {
+  return isInForce("previousInEvents", state.counters) ? { previous } : {};
 }
 
 /** Removes a registration with its lease. Its override waits for the next registration under the same id. */
@@ -180,7 +195,7 @@ export function removeInstance(
   }
   const { namespace, service: name, id } = instance;
   const event = { type: "delete", revision, reason, namespace, service: name, id } as const;
-  announce(context, service, event, registration, note);
+  announce(context, service, { ...event, ...asPrevious(state, instance) }, registration, note);
   announceProtection(context, service, wasProtected);
   if (registration.isProtected) endProtectionOfOne(context, service);
   restartMaintenance(state, state.nodeRecord(nodeOf(instance)));
@@ -244,7 +259,9 @@ function announce(
     lastRenewal: lastRenewal === undefined ? null : envelope.at - (state.now - lastRenewal),
   };
   if (isOneRecord) {
-    const partOf = event.type === "put" && registration?.holdsChange === true ? registration : null;
+    // The record of an instance has no room for a previous one.
+    const isOnlyInstance = event.type === "put" && event.previous === undefined;
+    const partOf = isOnlyInstance && registration?.holdsChange === true ? registration : null;
     const change = new ServiceChange(service, { at: state.now, line, event }, partOf);
     if (partOf === null) state.changed.put(change);
     events.push(change);

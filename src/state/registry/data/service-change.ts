@@ -8,8 +8,10 @@
 
 import { checksBytes } from "../checks.ts";
 import { serviceEventFields } from "../codec.ts";
-import type { ServiceEvent } from "../commands.ts";
+import type { Previous, ServiceEvent } from "../commands.ts";
 import { textLength } from "../declaration.ts";
+import type { Instance } from "../model.ts";
+import { labelBytes, overrideBytes } from "../size.ts";
 import { type ChangedRecords, numberKey, Recorded } from "../../common/records.ts";
 import type { HistoryEvent } from "../view.ts";
 import { type HistoryEntry, historyFields } from "./history.ts";
@@ -126,8 +128,17 @@ export class ServiceChange extends Recorded implements HistoryEntry {
 
 /** About how much memory an event takes: the same on every member. */
 export function bytesOf(event: ServiceEvent): number {
-  if (event.type === "put")
-    return 512 + textLength(event.instance.declared) + checksBytes(event.instance.checks);
-  const { trafficSplit = [] } = event.type === "service" ? event : {};
+  if (event.type === "put") return instanceBytes(event.instance) + previousBytes(event);
+  if (event.type === "delete") return 512 + previousBytes(event);
+  const { trafficSplit = [] } = event;
   return trafficSplit.reduce((sum, [version]) => sum + 64 + version.length, 512);
+}
+
+function instanceBytes({ declared, checks }: Instance): number {
+  return 512 + textLength(declared) + checksBytes(checks);
+}
+
+function previousBytes({ previous }: Previous): number {
+  if (previous === undefined) return 0;
+  return instanceBytes(previous) + labelBytes(previous.declared) + overrideBytes(previous.override);
 }
