@@ -43,6 +43,9 @@ export function allApplications(call: HttpCall): Promise<HttpResponse> {
   });
 }
 
+/** No client has this hash code, so those that compare it fetch everything. */
+const unknownHashcode = "MISSING_1_";
+
 /** Only what has changed, but the hash code of everything. */
 export async function changedApplications(call: HttpCall): Promise<HttpResponse> {
   const { core, view, namespace, rights } = call.caller;
@@ -50,15 +53,17 @@ export async function changedApplications(call: HttpCall): Promise<HttpResponse>
     ? core.shared(ApplicationsFeed)
     : null;
   await feed?.catchUp(namespace);
-  const isMissingSome = core.shared(ChangeWindow).isIncomplete(view);
+  const window = core.shared(ChangeWindow);
+  const isMissingSome = window.isIncomplete(view);
+  const since = window.start(view);
   return respondEncodedOnce(call, `changes ${isMissingSome}`, function* (format) {
     const { revision } = view;
-    // No client has this hash code, so all of them fetch everything.
-    const known = isMissingSome ? "MISSING_1_" : feed?.indexOf(namespace).hashcode;
+    const known = isMissingSome ? unknownHashcode : feed?.indexOf(namespace).hashcode;
     if (known === "") call.caller.requireCaughtUp();
     const counted = known === undefined ? instancesIn(view, namespace) : [];
-    const changes = yield* recentChanges(view, namespace);
-    const byName = yield* groupInSteps(changes, ([{ service }]) => service.toUpperCase());
+    const { entries, isComplete } = yield* recentChanges(view, namespace, since);
+    const hashcode = isComplete ? (known ?? (yield* hashcodeOf(counted))) : unknownHashcode;
+    const byName = yield* groupInSteps(entries, ([{ service }]) => service.toUpperCase());
     const applications = byName
       .entries()
       .map(([name, changed]) =>
@@ -66,7 +71,7 @@ export async function changedApplications(call: HttpCall): Promise<HttpResponse>
           format.instances(changed.values().map((change) => instanceJson(...change))),
         ]),
       );
-    yield* format.applications(revision, known ?? (yield* hashcodeOf(counted)), applications);
+    yield* format.applications(revision, hashcode, applications);
   });
 }
 

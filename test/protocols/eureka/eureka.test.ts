@@ -153,18 +153,18 @@ test("a status that is set for an instance outlives its registrations, until it 
 
 test("a client can ask for changes only, and knows from the hash code whether it missed one", async () => {
   const { member, read, register, ask } = await serveEureka();
-  await register("a", { ttlMs: 600_000 });
-  await register("b", { ttlMs: 600_000 });
-  member.advance(180_001);
-  await register("b", { port: 2 });
-  await register("c", { status: "down" });
+  await register("a", { ttlMs: 6_000_000, port: 1 });
+  await register("b", { ttlMs: 6_000_000 });
+  member.advance(3_600_000);
+  await register("b", { zone: "z2" });
+  await register("c", { status: "down", port: 3 });
   await ask("DELETE", "/v1/services/web/instances/a");
   const { applications } = await read("/apps/delta");
   expect(applications.apps__hashcode).toBe("DOWN_1_UP_1_");
   const changes = applications.application[0].instance.map(
     ({ instanceId, actionType }: { instanceId: string; actionType: string }) => `${actionType} ${instanceId}`,
   );
-  expect(changes).toEqual(["ADDED b", "ADDED c", "DELETED a"]);
+  expect(changes).toEqual(["DELETED a", "MODIFIED b", "ADDED c"]);
   await register("d");
   const later = (await read("/apps/delta")).applications;
   expect(Number(later.versions__delta)).toBeGreaterThan(Number(applications.versions__delta));
