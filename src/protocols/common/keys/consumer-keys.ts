@@ -124,7 +124,7 @@ function isOmitted({ consumers }: Listing, instance: Instance): boolean {
 /**
  * The changes of keys that watches of the range see when an instance changes.
  *
- * @param environmentOf For an instance that was removed, because the event does not name it.
+ * @param environmentOf For an instance that was removed, because its event may not name it.
  */
 export function changesForConsumers(
   registry: MachineView,
@@ -136,26 +136,72 @@ export function changesForConsumers(
   if (event.type === "service" || changedIn !== namespace) return [];
   const changes = event.type === "put" ? listChanges(registry, range, event.instance) : [];
   const listing = listingOf(range);
-  let made: ListChange | null = null;
-  if (listing !== null && event.type === "put") made = changeOfPut(registry, listing, event.instance);
-  // The event knows the id, and not the address. That is enough: rpcx and Kitex, whose keys end with the address,
-  // read the whole range again.
-  if (listing !== null && event.type === "delete" && !areApart(listing.environment, environmentOf(event)))
-    made = { before: removedKey(listing, event), after: null };
-  const name = (made?.after ?? made?.before)?.name;
-  if (made === null || name === undefined || !isWithin(range, name)) return changes;
-  // `keys` leaves out what a limited token does not cover, where `key` would throw.
-  return registry.keys({ name })?.count === 0 ? [...changes, { ...made, madeFor: service }] : changes;
+  if (listing === null || !service.startsWith(listing.service)) return changes;
+  if (event.type === "delete" && areApart(listing.environment, environmentOf(event))) return changes;
+  const made = madeChanges(registry, listing, event).filter(({ before, after }) => {
+    const { name } = (after ?? before)!;
+    // `keys` leaves out what a limited token does not cover, where `key` would throw.
+    return isWithin(range, name) && registry.keys({ name })?.count === 0;
+  });
+  return [...changes, ...made.map((change) => ({ ...change, madeFor: service }))];
 }
 
-function changeOfPut(registry: MachineView, listing: Listing, instance: Instance): ListChange | null {
-  if (!instance.service.startsWith(listing.service) || isElsewhere(registry, listing, instance)) return null;
+/**
+ * A deletion has the name and the value that consumers were given, because they find the cached provider by them. A new
+ * address is a deletion and a creation, since consumers do not expect the provider of a key to move.
+ */
+function madeChanges(
+  registry: MachineView,
+  listing: Listing,
+  event: Exclude<ServiceEvent, { type: "service" }>,
+): readonly ListChange[] {
+  const { previous } = event;
+  const removalOf = (instance: Instance): ListChange[] =>
+    isElsewhere(registry, listing, instance) ? [] : [removal(registry, listing, instance, event.revision)];
+  if (event.type === "delete")
+    return previous === undefined
+      ? [{ before: removedKey(listing, event), after: null }]
+      : removalOf(previous);
+  const { instance } = event;
+  if (isElsewhere(registry, listing, instance)) return previous === undefined ? [] : removalOf(previous);
+  if (isOmitted(listing, instance)) return removalOf(previous ?? instance);
   const key = keyOf(listing, instance);
-  if (isOmitted(listing, instance)) return { before: key, after: null };
-  return hasLostKey(instance, key) ? null : { before: null, after: key };
+  const removed = previous !== undefined && hasMoved(listing, previous, instance) ? removalOf(previous) : [];
+  return hasLostKey(instance, key) ? removed : [...removed, { before: null, after: key }];
 }
 
-/** go-micro reads the id in the value. */
+/** go-micro keeps a list for each version. Consumers whose keys do not show the version see no difference. */
+function hasMoved(listing: Listing, previous: Instance, instance: Instance): boolean {
+  const [before, after] = [keyOf(listing, previous), keyOf(listing, instance)];
+  if (before.name !== after.name || !hasSameAddress(previous, instance)) return true;
+  const withNewVersion = {
+    ...previous,
+    declared: { ...previous.declared, version: instance.declared.version },
+  };
+  return Buffer.compare(before.value, keyOf(listing, withNewVersion).value) !== 0;
+}
+
+/** The keys of rpcx and Kitex are named by the address, so another instance may keep the key. */
+function removal(registry: MachineView, listing: Listing, gone: Instance, modRevision: number): ListChange {
+  const before = keyOf(listing, gone);
+  const others = before.name.endsWith(`/${gone.id}`) ? [] : registry.instances(namespace, gone.service);
+  const heir = others.find(
+    (other) =>
+      hasSameAddress(other, gone) &&
+      other.id !== gone.id &&
+      !isOmitted(listing, other) &&
+      !isElsewhere(registry, listing, other) &&
+      keyOf(listing, other).name === before.name,
+  );
+  if (heir === undefined) return { before, after: null };
+  return { before: null, after: { ...keyOf(listing, heir), modRevision } };
+}
+
+function hasSameAddress({ declared: left }: Instance, { declared: right }: Instance): boolean {
+  return left.port === right.port && left.host === right.host;
+}
+
+/** For an event from before the rule `previousInEvents`, which has only the id. go-micro reads it in the value. */
 function removedKey({ base, consumers: { write } }: Listing, { service, id }: InstanceKey): Key {
   const { value } = write({ ...declarationDefaults, host: "", port: 0 }, id, service);
   return { ...unstored, name: `${base}${service}/${id}`, value: Buffer.from(value) };

@@ -6,6 +6,7 @@ import type { Sink } from "../../../../src/serving/follow/selection.ts";
 import type { ListChange } from "../../../../src/protocols/common/keys/drained-providers.ts";
 import { selectKeys } from "../../../../src/protocols/common/keys/key-selection.ts";
 import { readKeys } from "../../../../src/protocols/common/keys/consumer-keys.ts";
+import type { Command } from "../../../../src/state/machine/commands.ts";
 import { deregister, register } from "../../../support/commands.ts";
 import { servedMember, type ServedMember } from "./served-member.ts";
 import { bytes, inWords, put, transaction } from "../../../state/keyspace/keys.ts";
@@ -82,7 +83,7 @@ test.for([
   member.commit(deregister("a1", service));
   await member.core.own.keysDelivered();
   expect(readKeys(member.registry, list)!.count).toBe(0);
-  expect(received).toEqual([`+ ${name}${id}`, `- ${name}a1`]);
+  expect(received).toEqual([`+ ${name}${id}`, `- ${name}${id}`]);
 });
 
 test("a program that keeps its own keys below the name of a service sees no others", () => {
@@ -111,7 +112,7 @@ test("a watch of such keys reports when instances come and go", async () => {
   member.commit(register("b2", {}, "Other"));
   member.commit(deregister("a4", "Arith"));
   await member.core.own.keysDelivered();
-  expect(received).toEqual(["+ etcd//rpcx_test/Arith/tcp@h:1", "- etcd//rpcx_test/Arith/a4"]);
+  expect(received).toEqual(["+ etcd//rpcx_test/Arith/tcp@h:1", "- etcd//rpcx_test/Arith/tcp@h:1"]);
 
   received.length = 0;
   const name = "etcd//rpcx_test/Arith/tcp@h:2";
@@ -121,4 +122,56 @@ test("a watch of such keys reports when instances come and go", async () => {
   member.advance(9_001);
   await member.core.own.keysDelivered();
   expect(received).toEqual([`+ ${name}`, `- ${name}`]);
+});
+
+/** Applies each command, and returns the changes of a watch as `+ NAME=VALUE` or `- NAME=VALUE`, without the base. */
+async function changesOf(base: string, commands: readonly Command[]): Promise<readonly string[]> {
+  const member = servedMember();
+  const name = `etcd/${base}`;
+  const received: string[] = [];
+  const changed: Sink<ListChange>["changed"] = (_, changes) => {
+    for (const { before, after } of changes)
+      received.push(`${after === null ? "-" : "+"} ${inWords([(after ?? before)!])[0]!.slice(name.length)}`);
+  };
+  member.core.own.follow(selectKeys({ name, end: `${name.slice(0, -1)}0` }), { changed, lost: () => {} }, 1);
+  for (const command of commands) {
+    member.commit(command);
+    await member.core.own.keysDelivered();
+  }
+  return received;
+}
+
+test("a deletion has the value that go-micro has cached, because it looks for the node under its version", async () => {
+  const changes = await changesOf("/micro/registry/web/", [
+    register("a", { version: "1" }),
+    register("a", { version: "2" }),
+    deregister("a"),
+  ]);
+  const [first = "", , second = ""] = changes;
+  expect([first, second]).toMatchObject(
+    [/^\+.*"version":"1"/, /^\+.*"version":"2"/].map((one) => expect.stringMatching(one)),
+  );
+  expect(changes).toEqual([first, first.replace("+", "-"), second, second.replace("+", "-")]);
+});
+
+test("a new address deletes the old key first, and another change only repeats the key", async () => {
+  const commands = [{ port: 1 }, { port: 1, version: "2" }, { port: 2 }].map((one) =>
+    register("a", one, "web.rpc"),
+  );
+  expect(await changesOf("web.rpc/", commands)).toEqual([
+    "+ a=10.0.0.1:1",
+    "+ a=10.0.0.1:1",
+    "- a=10.0.0.1:1",
+    "+ a=10.0.0.1:2",
+  ]);
+});
+
+test("a key that is named by an address stays until the last instance at that address has left", async () => {
+  const commands = [register("old"), register("new", { weight: 2 }), deregister("old"), deregister("new")];
+  expect(await changesOf("/rpcx/web/", commands)).toEqual([
+    "+ tcp@10.0.0.1:8080=weight=1",
+    "+ tcp@10.0.0.1:8080=weight=2",
+    "+ tcp@10.0.0.1:8080=weight=2",
+    "- tcp@10.0.0.1:8080=weight=2",
+  ]);
 });
