@@ -104,6 +104,8 @@ function metadataOf(node: ClientNode | null, name: string): string | undefined {
 interface Asked {
   names: ReadonlySet<string>;
   hasNamed: boolean;
+  /** Those of `names` that a request with an old nonce has left out. The client may have deleted their resources. */
+  readonly dropped: Set<string>;
   /** The nonce of the last response; empty if there was none. */
   nonce: string;
 }
@@ -147,20 +149,30 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
     if (type === undefined || this.#hasLeft) return;
     if (resourceNames.length > namesMax[type])
       throw new GrpcError("resourceExhausted", `a request for type ${type} can have ${namesMax[type]} names`);
-    const asked = this.#asked.get(type) ?? { names: new Set(), hasNamed: false, nonce: "" };
+    const asked = this.#asked.get(type) ?? {
+      names: new Set(),
+      hasNamed: false,
+      dropped: new Set(),
+      nonce: "",
+    };
     this.#asked.set(type, asked);
-    // The client has not seen the last response yet. When it has, it repeats all names.
-    if (responseNonce !== asked.nonce && asked.nonce !== "") return;
-    if (type === "endpoints") this.#settled = this.#sent;
-    if (errorDetail !== null) this.#warn({ type }, errorDetail.message, "xDS client rejected a response");
     // Listeners and clusters have a wildcard: `*`, or no name in any request so far.
     asked.hasNamed ||= resourceNames.length > 0;
     const hasWildcard = type === "listener" || type === "cluster";
     const requested = hasWildcard && !asked.hasNamed ? [wildcard] : resourceNames;
+    const isSame = requested.length === asked.names.size && requested.every((name) => asked.names.has(name));
+    // The client has not seen the last response yet. When it has, it repeats all names.
+    if (responseNonce !== asked.nonce && asked.nonce !== "") {
+      if (!isSame) for (const name of asked.names.difference(new Set(requested))) asked.dropped.add(name);
+      return;
+    }
+    if (type === "endpoints") this.#settled = this.#sent;
+    if (errorDetail !== null) this.#warn({ type }, errorDetail.message, "xDS client rejected a response");
     // An acknowledgement, as nearly every request.
-    if (requested.length === asked.names.size && requested.every((name) => asked.names.has(name))) return;
+    if (isSame && asked.dropped.size === 0) return;
     const names = new Set(requested);
-    const added = [...names].filter((name) => !asked.names.has(name));
+    const added = [...names].filter((name) => !asked.names.has(name) || asked.dropped.has(name));
+    asked.dropped.clear();
     this.#caller.core.shared(WatchedNames).mustTake(this.#holder, names, asked.names);
     asked.names = names;
     if (type === "endpoints") return this.#respondWithEndpoints(names, added);

@@ -83,6 +83,21 @@ test("a further service does not delete the listeners and clusters that the clie
   }
 });
 
+test("a name that a client drops and asks for again, while a response is on its way, is sent again", async () => {
+  const { xdsPort } = await serveXds();
+  const client = new XdsClient(xdsPort);
+  for (const type of ["listener", "route", "cluster", "endpoints"] as const) {
+    client.ask(type, ["web"]);
+    const { nonce: stale } = await client.next();
+    client.ask(type, ["web", "pay"], { nonce: stale });
+    const { nonce } = await client.next();
+    client.ask(type, ["pay"], { nonce: stale });
+    client.ask(type, ["web", "pay"], { nonce: stale });
+    client.ask(type, ["web", "pay"], { nonce });
+    expect(JSON.stringify((await client.next()).resources), type).toContain('"web"');
+  }
+});
+
 test("a client that has lost its member asks for everything at once, and gets it although nothing has changed", async () => {
   const { xdsPort } = await serveXds();
   const client = new XdsClient(xdsPort);
