@@ -87,6 +87,7 @@ export function dayTable({ reports }: Played, holds: readonly boolean[]): string
   const lines = reports.flatMap((report, play) =>
     (report?.rows ?? []).map((row, order) => ({ order, cells: cellsOf(row, holds[play]!) })),
   );
+  if (lines.length === 0) return "  No figures.";
   const table = [
     ...headings,
     ...lines.toSorted((left, right) => left.order - right.order).map(({ cells }) => cells),

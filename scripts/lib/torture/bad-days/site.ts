@@ -9,6 +9,7 @@ import { accessRights } from "../../../../src/base/lib/access-token.ts";
 import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
 import { freePortRun } from "../../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../../test/support/member-process.ts";
+import { waitFor } from "../../../../test/support/wait-for.ts";
 import { untilReady } from "../../bench/cluster.ts";
 import { Links } from "../links.ts";
 import { BrokenDisk, compileShim } from "../power.ts";
@@ -128,12 +129,14 @@ export async function ask<Body>({ members, tokens }: Site, method: string, path:
   return (await response.json()) as Body;
 }
 
+/** Waits for the end of an election. */
 export async function rolesOf(site: Site): Promise<Roles> {
-  const { leader } = await ask<{ readonly leader: string }>(site, "GET", "/v1/cluster");
-  return {
-    leader: site.members.find(({ id }) => id === leader)!,
-    follower: site.members.find(({ id }) => id !== leader)!,
+  const findLeader = async (): Promise<MemberProcess | undefined> => {
+    const { leader } = await ask<{ readonly leader: string | null }>(site, "GET", "/v1/cluster");
+    return site.members.find(({ id, isRunning }) => id === leader && isRunning);
   };
+  const leader = await waitFor(findLeader, { what: "the cluster has a leader", everyMs: 200 });
+  return { leader, follower: site.members.find((member) => member !== leader && member.isRunning)! };
 }
 
 export async function isExpiryHeld(site: Site): Promise<boolean> {
