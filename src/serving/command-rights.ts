@@ -47,6 +47,7 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
       return command.reports.map((key) => [onServices, serviceResource(key)]);
     case "renewOne":
     case "deregister":
+    case "releaseHeld":
     case "setOverride":
     case "removeService":
       return [[onServices, serviceResource(command)]];

@@ -3,7 +3,6 @@
 import type { Json } from "../api/types.ts";
 import { isInForce } from "../state/common/versions.ts";
 import type { HoldInEffect } from "../state/machine/expiry-view.ts";
-import { latestEndOf } from "../state/registry/data/holds.ts";
 import type { Core } from "./contract.ts";
 
 /** A search looks at every lease, so all callers within this time share one. */
@@ -25,20 +24,21 @@ export class HeldExpiry {
     const { view, member } = this.#core.own;
     const { expiry } = view;
     const now = Math.floor(member.clusterNow());
-    if (Math.abs(now - this.#searchedAt) >= searchEveryMs(view.instanceCount))
+    // An operator's change shows at once.
+    if (!expiry.mayHold) [this.#found, this.#searchedAt] = [[], -Infinity];
+    else if (Math.abs(now - this.#searchedAt) >= searchEveryMs(view.instanceCount))
       [this.#found, this.#searchedAt] = [expiry.holdsInEffect(now), now];
     return {
       mode: !isInForce("holds", view) ? "unavailable" : expiry.mayHold ? "on" : "off",
       holds: this.#found
-        // An operator's change shows at once.
-        .filter((hold) => expiry.holdFor(hold)?.isEnded === false)
+        .filter(({ since }) => since > expiry.endedAt)
         .map((hold) => ({
           cause: hold.cause,
           member: hold.member,
           instances: hold.instances,
           ageMs: Math.max(0, now - hold.since),
           endsInMs: Math.max(0, hold.until - now),
-          endsInMsMax: Math.max(0, Math.max(hold.until, latestEndOf(hold)) - now),
+          endsInMsMax: Math.max(0, hold.latestEnd - now),
         })),
     };
   }

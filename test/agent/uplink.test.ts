@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { RollcallError } from "../../src/base/lib/errors.ts";
-import { Census } from "../../src/cluster/replica/expiry/census.ts";
 import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
 import { keyRoots } from "../../src/state/keyspace/model.ts";
 import { declarationDefaults } from "../../src/state/registry/declaration.ts";
@@ -342,9 +341,9 @@ test.each([
     Array.from({ length }, (_, i) => start({ name: `m${i}`, address: `192.0.2.${i}`, services: [shopWeb] })),
   );
   await Promise.all(agents.map((agent) => agent[end]()));
-  const census = new Census(member.registry.expiry.providers(1_000), member.clusterNow() + 6_001);
-  expect(census.isFleetSilent(null)).toBe(isCutOff);
   member.advance(6_100);
+  const held = member.registry.expiry.holdsInEffect(member.clusterNow());
+  expect(held).toMatchObject(isCutOff ? [{ cause: "silence", namespace: "default", instances: length }] : []);
   expect(member.registry.instanceCount).toBe(end === "stop" ? 0 : 2 * length);
 });
 

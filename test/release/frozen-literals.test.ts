@@ -14,6 +14,8 @@ import { frozenVersions, readFrozen, textsAndLimitsOf } from "./frozen-literals.
 const harmless: readonly { readonly after: number; readonly literal: string }[] = [
   // The digits of a sequence number have another name, in keyspace/sequence-numbers.ts.
   { after: 8, literal: "number = 10" },
+  // The size of the leader's sample, which no entry depends on.
+  { after: 9, literal: "providers = 100" },
 ];
 
 const advice =

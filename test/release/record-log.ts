@@ -8,6 +8,8 @@
 import { join, resolve } from "node:path";
 import fc from "fast-check";
 import { decodeEntry, encodeCommands } from "../../src/state/machine/command-codec.ts";
+import { isInForce } from "../../src/state/common/versions.ts";
+import { withDecisions } from "../state/machine/random-logs.ts";
 import type * as Harnesses from "../state/machine/harness.ts";
 import type * as RandomCommands from "../state/machine/random-commands.ts";
 import { directedEntries } from "./directed-entries.ts";
@@ -26,7 +28,10 @@ function record(name: string, entries: readonly RandomCommands.RandomEntry[]): v
   let clusterTime = 0;
   const log = entries.map(({ passMs, envelopes }): RecordedEntry => {
     clusterTime += passMs;
-    const commands = encodeCommands({ version, envelopes });
+    const decided = isInForce("leaderDecides", { commandVersion: version })
+      ? withDecisions(envelopes, registry, clusterTime)
+      : envelopes;
+    const commands = encodeCommands({ version, envelopes: decided });
     const { results } = registry.apply(decodeEntry(commands), clusterTime);
     return {
       clusterTime,

@@ -7,6 +7,7 @@
 import type { Membership, NodeId } from "../../src/cluster/raft/types.ts";
 import type { WriteResponse } from "../../src/cluster/replica/writes/write-queue.ts";
 import type { VirtualTime } from "../support/virtual-time.ts";
+import { isAnythingExpiring } from "../support/expiry.ts";
 import type { Checkers } from "./checkers/checkers.ts";
 import type { Watcher } from "./clients/watcher.ts";
 import type { History } from "./clients/history.ts";
@@ -338,7 +339,8 @@ function checkWatchers(world: LivenessWorld, running: readonly SimMember[]): voi
 function awaitExpiries(world: LivenessWorld, running: readonly SimMember[]): void {
   const { expiryMs, leaderChangeMs, timeoutMs } = world;
   const isExpired = (): boolean => {
-    return leaderOf(running)?.replica?.registry.expiry.next(soonMs) === null;
+    const registry = leaderOf(running)?.replica?.registry;
+    return registry !== undefined && !isAnythingExpiring(registry, soonMs);
   };
   const soonMs = world.checkers.state.registry.clusterTime + longestShortLeaseMs;
   const limit = withElections(world, expiryMs / timeoutMs, leaderChangeMs / timeoutMs + limits.leader);

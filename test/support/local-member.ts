@@ -29,6 +29,7 @@ import type { ClientsQuery, ListenersQuery, ServingReport } from "../../src/clus
 import type { WatchProgress } from "../../src/cluster/replica/members/watch-progress.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import { originFor } from "../../src/state/machine/command-facts.ts";
+import { expireAt, hasEffect } from "./expiry.ts";
 
 type Listener = (events: readonly RegistryEvent[]) => void;
 
@@ -122,15 +123,14 @@ export class LocalMember implements RegistryMember {
   advance(ms: number): void {
     const end = this.#clusterTime + ms;
     for (;;) {
-      const deadline = this.registry.nextDeadline();
+      const deadline = this.registry.expiry.hasMarks ? this.#clusterTime - 1 : this.registry.nextDeadline();
       if (deadline === null || deadline >= end) break;
       this.#clusterTime = Math.max(this.#clusterTime, deadline + 1);
-      if (this.registry.expiry.next(this.#clusterTime) === null && !this.registry.expiry.hasBacklog) {
-        // A hold keeps what is due.
-        if (this.#clusterTime >= end) break;
-        this.#clusterTime = Math.min(end, this.#clusterTime + 100);
-      }
-      this.#apply({ kind: "expire" }, null);
+      const expire = expireAt(this.registry, this.#clusterTime);
+      if (hasEffect(expire, this.registry, this.#clusterTime)) this.#apply(expire, null);
+      else if (this.#clusterTime >= end) break;
+      // A hold keeps what is due.
+      else this.#clusterTime = Math.min(end, this.#clusterTime + 100);
     }
     this.#clusterTime = end;
     this.registry.advance(end);

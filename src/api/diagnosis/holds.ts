@@ -89,6 +89,7 @@ export function mayFollowFromHold(
   cluster: Cluster | null,
   nowMs: number,
 ): boolean {
+  if (code === "service_protected" && holdsOf(cluster).length > 0) return true;
   // One member's trouble, as in every rolling restart, explains no service's state.
   const holds = holdsOf(cluster).filter(({ cause }) => cause !== "member");
   if (holds.length === 0 || !code.startsWith("service_")) return false;

@@ -15,3 +15,8 @@ export const holdCauses = [
 ] as const;
 
 export type HoldCause = (typeof holdCauses)[number];
+
+/** Why one instance is held. `protection`: too many instances of its service have just expired. */
+export const heldCauses = [...holdCauses, "protection"] as const;
+
+export type HeldCause = (typeof heldCauses)[number];

@@ -1,26 +1,28 @@
 /**
- * Control probes: before a member reports that a target is silent, it probes a sample of the fleet. If most of that is
- * silent too, it writes to the log that it is cut off. When all voters are, expiry is held.
+ * Control probes: before a member reports that a target is silent, it probes a sample of the target's namespace. If much
+ * of that is silent too, it writes to the log that it is cut off. When all voters are, the leader may hold the check.
  */
 
 import { crc32 } from "node:zlib";
-import { areMostOf } from "../../cluster/replica/expiry/census.ts";
+import { Machines } from "../../cluster/replica/expiry/census.ts";
 import type { Clock } from "../../cluster/replica/ports.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
 import { mix } from "../../state/common/record-format.ts";
 import { isInForce } from "../../state/common/versions.ts";
+import { isConfirmed } from "../../state/registry/checks.ts";
+import type { NoteTrouble } from "../../state/registry/commands.ts";
+import type { Instance } from "../../state/registry/model.ts";
 import type { Planned, Schedule } from "./schedule.ts";
 
-/** With a third of a large fleet dead, one sample in 400 has a silent majority. Each voter draws its own. */
+/** With a third of a large namespace dead, one sample in eight looks cut off. Each voter draws its own. */
 export const controlsMax = 64;
-export const controlTimeoutMsMax = 10_000;
+/** The report of a dead target may wait for this long. */
+export const controlTimeoutMsMax = 2_000;
 
 /** The least time between two rounds. A report may wait for this, first at one voter and then at the others. */
 const roundGapMs = 150;
-/** While a voter is cut off, rounds and notes are repeated. Notes come sooner during a hold, and before reports. */
-const repeatMs = 5_000;
-const urgentNoteMs = 500;
-const noteLastsMs = 2 * repeatMs;
+/** A round that finds this member cut off also answers for the reports of this much time after it. */
+const cutOffLastsMs = 5_000;
 const writeOptions = { timeoutMs: 5_000, idempotencyKey: null, by: null };
 
 export interface Control {
@@ -37,24 +39,30 @@ interface Parts {
   readonly probe: (planned: Planned) => Control;
 }
 
-/** All times are monotonic milliseconds. */
+interface Finding {
+  readonly isCutOff: boolean;
+  /** It answers for the probes that began up to this time. */
+  readonly untilMs: number;
+}
+
+/** All times are monotonic milliseconds. One round runs at a time, and the namespaces take turns. */
 export class Controls {
   readonly #parts: Parts;
   /** Null between rounds. */
   #open: readonly Control[] | null = null;
   #beganAtMs = -Infinity;
-  /** Of the last round that has ended. */
-  #verdict = { isCutOff: false, beganAtMs: -Infinity };
-  #notedAtMs = -Infinity;
-  #isNoting = false;
-  #hasReports = false;
+  #voters: readonly string[] = [];
+  /** By namespace, the oldest first. */
+  readonly #findings = new Map<string, Finding>();
+  /** The namespaces that wait for a round, with the time at which the last silent probe began. */
+  readonly #wanted = new Map<string, number>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
-  get isCutOff(): boolean {
-    return this.#mayHold && this.#verdict.isCutOff;
+  isCutOff({ namespace }: Instance): boolean {
+    return this.#mayHold && this.#findings.get(namespace)?.isCutOff === true;
   }
 
   get #mayHold(): boolean {
@@ -67,65 +75,58 @@ export class Controls {
     this.#open = null;
   }
 
-  /** A probe that began at this time seems to get no response. */
-  suspect(beganAtMs: number): void {
-    if (this.#mayHold && !this.isCutOff && this.#beganAtMs < beganAtMs) this.#beginRound(roundGapMs);
+  /**
+   * Whether the silence of a probe that began at this time may be reported now. If not, a round finds out, and the caller
+   * asks again in the next tick.
+   */
+  mayReport({ namespace }: Instance, beganAtMs: number): boolean {
+    if (!this.#mayHold || this.#isAnswered(namespace, beganAtMs)) return true;
+    this.#wanted.set(namespace, Math.max(beganAtMs, this.#wanted.get(namespace) ?? -Infinity));
+    this.#beginRound();
+    return this.#isAnswered(namespace, beganAtMs);
   }
 
-  /** Whether the silence of a probe that began at this time may be reported now. If not, ask again in the next tick. */
-  mayReport(beganAtMs: number): boolean {
-    if (!this.#mayHold) return true;
-    this.suspect(beganAtMs);
-    if (!this.isCutOff) return this.#verdict.beganAtMs >= beganAtMs;
-    this.#hasReports = true;
-    return this.#parts.clock.monotonicMs() - this.#notedAtMs < urgentNoteMs;
+  /** A passing check is usually not reported. But the leader must know who is heard while others may be held. */
+  needsSignOfLife({ namespace, service }: Instance): boolean {
+    const { member } = this.#parts;
+    const { registry } = member;
+    if (!isInForce("leaderDecides", registry)) return false;
+    const isCutOff = registry.expiry.troubles.some(
+      (one) => one.namespace === namespace && member.clusterNow() < one.lastAt + cutOffLastsMs,
+    );
+    return isCutOff || (registry.expiry.hasMarks && registry.service(namespace, service).protected);
   }
 
   tick(voters: readonly string[]): void {
-    if (!this.#mayHold) return;
-    if (this.isCutOff || voters.some((id) => this.#hasNoted(id))) this.#beginRound(repeatMs);
-    if (!this.isCutOff || this.#isNoting) return;
-    const isUrgent = this.#hasReports || voters.every((id) => this.#hasNoted(id));
-    if (this.#parts.clock.monotonicMs() - this.#notedAtMs >= (isUrgent ? urgentNoteMs : repeatMs))
-      void this.#note(voters);
-  }
-
-  #hasNoted(voter: string): boolean {
-    const { member } = this.#parts;
-    const note = member.registry.expiry.holdFor({ cause: "probes", member: voter });
-    return note !== undefined && member.clusterNow() - note.lastAt < noteLastsMs;
-  }
-
-  /** The last voter to write its note sees all notes. It begins the hold before its reports can confirm anything. */
-  async #note(voters: readonly string[]): Promise<void> {
-    const { member, clock } = this.#parts;
-    const trouble = { kind: "noteTrouble", cause: "probes" } as const;
-    this.#isNoting = true;
-    try {
-      await member.submit({ ...trouble, member: member.id }, writeOptions);
-      if (voters.every((id) => this.#hasNoted(id)))
-        await member.submit({ ...trouble, member: null }, writeOptions);
-      this.#notedAtMs = clock.monotonicMs();
-      this.#hasReports = false;
-    } catch {
-      // The reports wait, and the next tick tries again.
+    this.#voters = voters;
+    for (const [namespace, { untilMs }] of this.#findings) {
+      if (this.#parts.clock.monotonicMs() < untilMs + cutOffLastsMs) break;
+      this.#findings.delete(namespace);
     }
-    this.#isNoting = false;
   }
 
-  /** A round ends as soon as its open probes cannot change the verdict. So dead targets do not delay it. */
-  #beginRound(gapMs: number): void {
+  #isAnswered(namespace: string, beganAtMs: number): boolean {
+    return beganAtMs <= (this.#findings.get(namespace)?.untilMs ?? -Infinity);
+  }
+
+  /** A round ends as soon as its open probes cannot change the result. So dead targets do not delay it. */
+  #beginRound(): void {
     const beganAtMs = this.#parts.clock.monotonicMs();
-    if (this.#open !== null || beganAtMs - this.#beganAtMs < gapMs) return;
+    if (this.#open !== null || beganAtMs - this.#beganAtMs < roundGapMs) return;
+    for (const [name, silentAtMs] of this.#wanted)
+      if (this.#isAnswered(name, silentAtMs)) this.#wanted.delete(name);
+    const [namespace] = this.#wanted.keys();
+    if (namespace === undefined) return;
+    this.#wanted.delete(namespace);
     this.#beganAtMs = beganAtMs;
-    const sample = this.#sample();
-    const unheard = new Set(sample);
-    const silent: Planned[] = [];
+    const sample = this.#sample(namespace);
+    const [unheard, silent] = [new Set(sample), new Set<Planned>()];
     const decide = (): boolean => {
-      const isCutOff = areMostOf(silent, sample);
-      if (!isCutOff && areMostOf([...unheard], sample)) return false;
-      this.#verdict = { isCutOff, beganAtMs };
+      const isCutOff = haveFallenSilent(silent, sample);
+      if (!isCutOff && haveFallenSilent(unheard, sample)) return false;
       this.stop();
+      if (isCutOff) void this.#note(namespace);
+      else this.#found(namespace, { isCutOff, untilMs: beganAtMs });
       return true;
     };
     if (decide()) return;
@@ -134,18 +135,56 @@ export class Controls {
       void open[i]!.hasResponded.then((hasResponded) => {
         if (this.#open !== open) return;
         if (hasResponded) unheard.delete(planned);
-        else silent.push(planned);
+        else silent.add(planned);
         decide();
       });
   }
 
+  #found(namespace: string, finding: Finding): void {
+    this.#findings.delete(namespace);
+    this.#findings.set(namespace, finding);
+  }
+
+  /** The note must be in the log before the reports. If it fails, they wait for the next round. */
+  async #note(namespace: string): Promise<void> {
+    const { member, clock } = this.#parts;
+    const trouble = { kind: "noteTrouble", cause: "probes", member: member.id } as const;
+    const [since, untilMs] = [Math.floor(member.clusterNow()), clock.monotonicMs() + cutOffLastsMs];
+    this.#open = [];
+    try {
+      if (isInForce("leaderDecides", member.registry))
+        await member.submit(
+          { ...trouble, span: { since, lastAt: since + cutOffLastsMs, namespace } },
+          writeOptions,
+        );
+      else await this.#noteAsVersion9(trouble, since);
+      this.#found(namespace, { isCutOff: true, untilMs });
+    } catch {
+      // The next report asks again.
+    }
+    this.#open = null;
+  }
+
+  /** During an upgrade, the last voter to write its note begins the hold. */
+  async #noteAsVersion9(trouble: NoteTrouble, now: number): Promise<void> {
+    const { member } = this.#parts;
+    await member.submit(trouble, writeOptions);
+    const notes = member.registry.expiry.troubles.filter(
+      ({ cause, lastAt }) => cause === "probes" && now - lastAt < 2 * cutOffLastsMs,
+    );
+    if (this.#voters.every((id) => notes.some((note) => note.member === id)))
+      await member.submit({ ...trouble, member: null }, writeOptions);
+  }
+
   /** Instances that are believed to be alive, on as many machines as possible. */
-  #sample(): readonly Planned[] {
+  #sample(namespace: string): readonly Planned[] {
     const { member, schedule, size } = this.#parts;
     const seed = crc32(`${member.id} ${this.#beganAtMs}`);
+    const probers = { voters: this.#voters, commandVersion: member.registry.commandVersion };
     const alive = schedule
       .scattered(seed)
-      .filter(({ check }) => check.result.status !== "critical")
+      .filter(({ instance, check }) => instance.namespace === namespace && check.result.status !== "critical")
+      .filter(({ check }) => !isConfirmed(check.result.silentFor, probers))
       .take(16 * size);
     const instances = new Map(alive.map((planned) => [planned.instance, planned]));
     return [...Map.groupBy(instances.values(), ({ instance }) => instance.declared.host)]
@@ -154,4 +193,12 @@ export class Controls {
       .slice(0, size)
       .map(({ planned }) => planned);
   }
+}
+
+function haveFallenSilent(silent: ReadonlySet<Planned>, sample: readonly Planned[]): boolean {
+  const machines = new Machines();
+  for (const planned of sample)
+    if (silent.has(planned)) machines.addSilent(planned.instance);
+    else machines.unbroken.add(planned.instance.declared.host);
+  return machines.haveFallenSilent;
 }

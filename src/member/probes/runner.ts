@@ -13,7 +13,7 @@ import {
 } from "../../state/registry/checks.ts";
 import type { CheckReport } from "../../state/registry/commands.ts";
 import { mayReturn } from "../../state/registry/data/removed-services.ts";
-import { areFewDown } from "../../state/registry/data/protection.ts";
+import { areFewDown } from "../../state/registry/version-9/protection.ts";
 import { heldIntervalMsMax } from "../../state/registry/waits.ts";
 import type { Clock, Scheduler } from "../../cluster/replica/ports.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
@@ -116,9 +116,9 @@ export class CheckRunner {
     this.#schedule.catchUp(member.registry, nowMs);
     if (!this.#schedule.isEmpty) this.#voters.refresh(nowMs);
     if (this.#voters.ids.length === 0) return;
+    this.#controls.tick(this.#voters.ids);
     this.#sendReports();
     this.#suspectHanging();
-    this.#controls.tick(this.#voters.ids);
     this.#queueDue(nowMs);
     this.#noteSlow();
     // Failing checks always get a quarter of the probes.
@@ -185,7 +185,7 @@ export class CheckRunner {
         this.#ranMs - startedMs >= 0.75 * planned.check.definition.timeoutMs &&
         this.#expectsResponse(planned)
       )
-        this.#controls.suspect(beganAtMs);
+        this.#controls.mayReport(planned.instance, beganAtMs);
   }
 
   #expectsResponse({ check: { result } }: Planned): boolean {
@@ -316,7 +316,12 @@ export class CheckRunner {
       output: seen.output,
     } as const;
     planned.streak ??= new Streak(this.#parts.member.id);
-    const finding = planned.streak.add(found, planned.check, { ...probers, isAsked, isHeldNeedlessly });
+    const news = planned.streak.add(found, planned.check, { ...probers, isAsked, isHeldNeedlessly });
+    const { status, output } = planned.check.result;
+    const isSignOfLife = found.outcome === "passing" && status === "passing";
+    const finding =
+      news ??
+      (isSignOfLife && this.#controls.needsSignOfLife(planned.instance) ? { outcome: status, output } : null);
     if (finding === null || (planned.isRemoved && !planned.streak.isSucceeding)) return null;
     const { namespace, service, id, incarnation } = planned.instance;
     return { namespace, service, id, incarnation, check: planned.check.definition.id, ...finding };
@@ -348,12 +353,13 @@ export class CheckRunner {
       if (
         silentSinceMs !== null &&
         this.#expectsResponse(planned) &&
-        !this.#controls.mayReport(silentSinceMs)
+        !this.#controls.mayReport(planned.instance, silentSinceMs)
       )
         continue;
       this.#reports.delete(planned);
       // Consul's clients leave out an instance with a warning, and nobody confirms one.
-      if (silentSinceMs !== null && report.outcome === "warning" && this.#controls.isCutOff) continue;
+      if (silentSinceMs !== null && report.outcome === "warning" && this.#controls.isCutOff(planned.instance))
+        continue;
       if (seenAtMs < this.#absentAtMs) this.#schedule.hurry(planned, clock.monotonicMs());
       else if (planned.state !== "gone") all.push([planned, report]);
     }

@@ -16,6 +16,7 @@ import type { AuditAction } from "../../base/lib/audit.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import type {
   ChangeHolds,
+  ReleaseHeld,
   Deregister,
   RemoveService,
   SetOverride,
@@ -146,7 +147,8 @@ type ActionCommand =
   | SetSettings
   | SetOverride
   | RemoveService
-  | ChangeHolds;
+  | ChangeHolds
+  | ReleaseHeld;
 
 const actionKinds = new Set<string>([
   ...administrationKinds.filter((kind) => kind !== "expireLogins"),
@@ -154,6 +156,7 @@ const actionKinds = new Set<string>([
   "setOverride",
   "removeService",
   "changeHolds",
+  "releaseHeld",
 ]);
 
 export function isAction(command: { readonly kind: string }): command is ActionCommand {
@@ -231,6 +234,8 @@ export function actionOf(command: ActionCommand): Action {
     }
     case "changeHolds":
       return action("holds.change", "cluster", command.change);
+    case "releaseHeld":
+      return action("holds.change", joinNames(command.namespace, command.service), "release");
     case "removeService":
       return action("service.remove", joinNames(command.namespace, command.service));
     case "setOverride": {

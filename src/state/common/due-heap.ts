@@ -23,6 +23,19 @@ export class DueHeap {
     return this.#heap[0] ?? -1;
   }
 
+  /** The slots with this time or an earlier one, in no order. */
+  upTo(time: number): number[] {
+    const slots: number[] = [];
+    for (const positions = [0]; positions.length > 0;) {
+      const position = positions.pop()!;
+      const slot = this.#heap[position];
+      if (slot === undefined || this.#times[slot]! > time) continue;
+      slots.push(slot);
+      positions.push(2 * position + 1, 2 * position + 2);
+    }
+    return slots;
+  }
+
   /** The time of a slot that is in the heap. */
   timeOf(slot: number): number {
     return this.#times[slot] ?? 0;

@@ -96,6 +96,13 @@ export class Leases {
     }
   }
 
+  /** The holders that are due by this time, in no order. */
+  dueBy(time: number): LeaseHolder[] {
+    const slots = this.#due.upTo(time);
+    for (const slot of slots) this.#correct(slot);
+    return slots.map((slot) => this.holderOf(slot)!).filter(({ dueAt }) => dueAt <= time);
+  }
+
   /**
    * Corrects up to `limit` lower bounds that `now` has passed. This spreads work that the next expiry would
    * otherwise do at once, on a member that never asks what is due first.

@@ -149,6 +149,8 @@ export const ruleVersions = {
   fourthBarrier: 10,
   /** The event of a removal, a replacement, or a new address or version has the instance as it was before. */
   previousInEvents: 10,
+  /** An `expire` names what ends and what is held, trouble is noted as a span of time, and the command `releaseHeld`. */
+  leaderDecides: 10,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -19,9 +19,9 @@ import type { NodeWrites, TransactionResult } from "../keyspace/commands.ts";
 import { endsCommand, transactionOf, withFirstPutOnly } from "../keyspace/node-writes.ts";
 import { applyTransaction } from "../keyspace/transaction.ts";
 import { registryLimits } from "../registry/limits.ts";
-import { overdueWaits } from "./due.ts";
+import { overdueWaits } from "./due-version-9.ts";
 import { commandFingerprint, KeptResult } from "./idempotency.ts";
-import { applyExpire, applyRenew } from "./renew-and-expire.ts";
+import { applyExpire, applyReleaseHeld, applyRenew } from "./renew-and-expire.ts";
 import type { MachineState } from "./state.ts";
 import { failure } from "../common/failure.ts";
 import type { Deregister, RegistryResult } from "../registry/commands.ts";
@@ -194,7 +194,9 @@ function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrite
     case "renew":
       return applyRenew(context, command);
     case "expire":
-      return applyExpire(context);
+      return applyExpire(context, command);
+    case "releaseHeld":
+      return applyReleaseHeld(context, command);
     case "noteTrouble":
       return applyNoteTrouble(context, command, overdueWaits(context));
     case "changeHolds":

@@ -5,7 +5,16 @@
  * addition raises commandVersion.
  */
 
-import type { Batch, Command, CommandBatch, CommandKind, Envelope, Renew } from "./commands.ts";
+import {
+  dueKinds,
+  type Batch,
+  type Command,
+  type CommandBatch,
+  type CommandKind,
+  type Decisions,
+  type Envelope,
+  type Renew,
+} from "./commands.ts";
 import type {
   Deregister,
   Patch,
@@ -16,6 +25,7 @@ import type {
   ReportChecks,
   SetOverride,
   SetSettings,
+  Span,
 } from "../registry/commands.ts";
 import { decode, DecodeError, encode, type FieldReader } from "../../base/lib/message-pack.ts";
 import {
@@ -33,10 +43,12 @@ import { checkStatuses, noResponses } from "../registry/checks.ts";
 import {
   declarationFields,
   healthFields,
+  holdFields,
   keyFields,
   monitoringFields,
   readDeclaration,
   readHealth,
+  readHold,
   readKey,
   readMonitoring,
   readSplit,
@@ -90,6 +102,7 @@ export const kindNumbers = {
   nodeWrites: 17,
   noteTrouble: 18,
   changeHolds: 19,
+  releaseHeld: 20,
   addToken: 30,
   rotateToken: 31,
   changeToken: 32,
@@ -236,9 +249,13 @@ function commandFields(command: Command): readonly unknown[] {
         ...upToLastSet([command.isDisconnect ?? null, command.afterMs ?? null]),
       ];
     case "expire":
-      return [];
-    case "noteTrouble":
-      return [command.cause, command.member];
+      return command.decisions === undefined ? [] : decisionsFields(command.decisions);
+    case "noteTrouble": {
+      const { cause, member, span } = command;
+      return span === undefined ? [cause, member] : [cause, member, span.since, span.lastAt, span.namespace];
+    }
+    case "releaseHeld":
+      return [command.namespace, command.service, command.ids];
     case "changeHolds":
       return [command.change];
     case "setOverride":
@@ -310,9 +327,20 @@ export function readCommand(fields: FieldReader): Command {
     case kindNumbers.deregister:
       return readDeregister(fields);
     case kindNumbers.expire:
-      return { kind: "expire" };
+      return { kind: "expire", ...(fields.hasMore() && { decisions: readDecisions(fields) }) };
     case kindNumbers.noteTrouble:
-      return { kind: "noteTrouble", ...readTrouble(fields) };
+      return {
+        kind: "noteTrouble",
+        ...readTrouble(fields),
+        ...(fields.hasMore() && { span: readSpan(fields) }),
+      };
+    case kindNumbers.releaseHeld:
+      return {
+        kind: "releaseHeld",
+        namespace: fields.text(),
+        service: fields.text(),
+        ids: fields.list("ids", (item) => item.text()),
+      };
     case kindNumbers.changeHolds:
       return { kind: "changeHolds", change: fields.oneOf(["end", "off", "on"]) };
     case kindNumbers.setOverride:
@@ -546,4 +574,35 @@ function readBatch(fields: FieldReader): Batch {
     kind: "batch",
     operations: fields.list("operations", (item) => item.nested("operation", readOperation)),
   };
+}
+
+function decisionsFields({ ends, marks }: Decisions): readonly unknown[] {
+  return [
+    ends.map(({ kind, incarnation, dueAt, keepsInstances }) => [kind, incarnation, dueAt, keepsInstances]),
+    marks.map(({ incarnation, dueAt, hold }) => [incarnation, dueAt, hold && holdFields(hold)]),
+  ];
+}
+
+function readDecisions(fields: FieldReader): Decisions {
+  return {
+    ends: fields.list("ends", (item) =>
+      item.nested("end", (end) => ({
+        kind: end.oneOf(dueKinds),
+        incarnation: end.integer(),
+        dueAt: end.integer(),
+        keepsInstances: end.boolean(),
+      })),
+    ),
+    marks: fields.list("marks", (item) =>
+      item.nested("mark", (mark) => ({
+        incarnation: mark.integer(),
+        dueAt: mark.integer(),
+        hold: mark.nestedOrNull("hold", readHold),
+      })),
+    ),
+  };
+}
+
+function readSpan(fields: FieldReader): Span {
+  return { since: fields.integer(), lastAt: fields.integer(), namespace: fields.textOrNull() };
 }

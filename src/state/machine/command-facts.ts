@@ -22,6 +22,7 @@ const names: Readonly<Record<Command["kind"], string>> = {
   expire: "expiry",
   noteTrouble: "hold of expiry",
   changeHolds: "change of the holds",
+  releaseHeld: "release of held instances",
   setOverride: "override",
   setSettings: "change of settings",
   presence: "presence",
@@ -61,6 +62,7 @@ export function hasPriority({ kind }: Command): boolean {
     kind === "reportChecks" ||
     kind === "noteTrouble" ||
     kind === "changeHolds" ||
+    kind === "releaseHeld" ||
     kind === "deregister" ||
     kind === "removeToken" ||
     kind === "endLogins" ||

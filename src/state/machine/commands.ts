@@ -18,6 +18,7 @@ import type {
   ChangeHolds,
   Deregister,
   NoteTrouble,
+  ReleaseHeld,
   Patch,
   PresenceChange,
   Register,
@@ -30,6 +31,7 @@ import type {
   SetOverride,
   SetSettings,
 } from "../registry/commands.ts";
+import type { Hold } from "../registry/model.ts";
 import type { Failure } from "../common/failure.ts";
 import type { Origin, Sender } from "../common/shared-state.ts";
 import type { AdministrationCommand, AdministrationSuccess } from "../administration/commands.ts";
@@ -60,12 +62,36 @@ export interface Renew {
   readonly loadPercents?: readonly (number | null)[];
 }
 
-/**
- * Removes what is due by the entry's own time. The leader proposes it when its clock has passed the next
- * deadline.
- */
+/** The only command by which time removes anything. The leader proposes it when its clock has passed a deadline. */
 export interface Expire {
   readonly kind: "expire";
+  /** Absent before the rule `leaderDecides`: the entry then acts on all that is due by its own time. */
+  readonly decisions?: Decisions;
+}
+
+/** Each names a deadline as the leader saw it. It is void if a renewal has moved that deadline since. */
+export interface Decisions {
+  readonly ends: readonly End[];
+  readonly marks: readonly Mark[];
+}
+
+export const dueKinds = ["lease", "keyLease", "override", "check"] as const;
+
+export interface End {
+  readonly kind: (typeof dueKinds)[number];
+  /** Of the registration, or of the lease of keys. */
+  readonly incarnation: number;
+  readonly dueAt: number;
+  /** For a lease of keys: the instances that they announce stay without them. */
+  readonly keepsInstances: boolean;
+}
+
+export interface Mark {
+  readonly incarnation: number;
+  /** The first deadline of the instance. */
+  readonly dueAt: number;
+  /** Null removes the mark. */
+  readonly hold: Hold | null;
 }
 
 /** Several operations with nothing in between. If one fails, the others are still applied. */
@@ -85,6 +111,7 @@ export type Command =
   | Expire
   | NoteTrouble
   | ChangeHolds
+  | ReleaseHeld
   | SetOverride
   | SetSettings
   | PresenceChange

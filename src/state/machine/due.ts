@@ -1,14 +1,15 @@
-/** Finds the deadlines that have passed, and asks the holds about each. */
+/** Finds the deadlines that have passed, and what each has waited for. */
 
+import type { DueHeap } from "../common/due-heap.ts";
 import type { LeaseHolder } from "../common/leases.ts";
 import { instanceOf } from "../keyspace/described-instance.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import type { KeyspaceContext } from "../keyspace/keyspace.ts";
-import { keptUntil, type Hold, type Wait } from "../registry/data/holds.ts";
-import { never, Registration, replacedByTwin } from "../registry/data/registration.ts";
+import type { Wait } from "../registry/data/holds.ts";
+import { never, Registration } from "../registry/data/registration.ts";
 import type { RegistryState } from "../registry/data/registry-state.ts";
-import { defaultServiceSettings } from "../registry/model.ts";
 import { checkWait, leaseWait } from "../registry/waits.ts";
+import type { End } from "./commands.ts";
 
 export type Stores = Pick<KeyspaceContext, "state" | "keyspace">;
 
@@ -17,63 +18,44 @@ export type Due = { readonly at: number } & (
   | { readonly kind: "keyLease"; readonly lease: KeyLease }
 );
 
-/** What is due and not held. The caller acts on each before it takes the next. */
-export function* expiring(stores: Stores, now: number): Generator<Due, undefined> {
-  const { state } = stores;
-  const mayBeHeld = state.holds.mayKeepAny(now);
-  for (;;) {
-    const due = firstDue(state);
-    if (due === null || due.at > now) return;
-    if (mayBeHeld && (followsKeys(stores, due) || isHeld(stores, due, now))) break;
-    yield due;
-  }
-  // A held deadline stays at the top of its heap, and hides the later ones.
-  for (const due of overdue(stores, now)) if (!isHeld(stores, due, now)) yield due;
-}
-
-/** Looks at every lease, in order of slots. */
-export function* overdue(stores: Stores, now: number): Generator<Due, undefined> {
-  const { leases } = stores.state;
-  for (let slot = 0; slot < leases.slots; slot += 1) {
-    const holder = leases.holderOf(slot);
-    if (holder === null) continue;
-    if (holder.dueAt <= now && !followsKeys(stores, leaseDue(holder))) yield leaseDue(holder);
-    if (!(holder instanceof Registration) || leases.holderOf(slot) !== holder) continue;
-    const overrideEnd = holder.instance.override?.endsAt ?? never;
-    if (overrideEnd <= now) yield { kind: "override", at: overrideEnd, registration: holder };
-    const checkEnd = Math.min(...holder.checkDeadlines);
-    if (checkEnd <= now) yield { kind: "check", at: checkEnd, registration: holder };
-  }
-}
-
-export function overdueWaits(stores: Stores): IteratorObject<Wait> {
-  return overdue(stores, stores.state.now)
-    .map((due) => waitOf(stores, due))
-    .filter((wait) => wait !== null);
-}
-
-/** Such an instance ends with the leases of its keys. */
-function followsKeys({ keyspace }: Stores, due: Due): boolean {
-  return (
-    due.kind === "lease" && keyspace.keysOf(due.registration.incarnation).some(({ lease }) => lease !== "")
+/** All that is due by this time, the earliest first. */
+export function dueBy(stores: Stores, now: number): Due[] {
+  const { leases, overrideEnds, checkEnds } = stores.state;
+  const inHeap = (kind: "override" | "check", heap: DueHeap): Due[] =>
+    heap
+      .upTo(now)
+      .map((slot) => ({ kind, at: heap.timeOf(slot), registration: leases.holderOf(slot) as Registration }));
+  const ofLeases = leases
+    .dueBy(now)
+    .map(leaseDue)
+    .filter((due) => !followsKeys(stores, due));
+  return [...ofLeases, ...inHeap("override", overrideEnds), ...inHeap("check", checkEnds)].sort(
+    (left, right) => left.at - right.at || incarnationOf(left) - incarnationOf(right),
   );
 }
 
-function isHeld(stores: Stores, due: Due, now: number): boolean {
-  return stores.state.holds.all.some((hold) => now < heldUntil(stores, due, hold));
+export function incarnationOf(due: Due): number {
+  return (due.kind === "keyLease" ? due.lease : due.registration).incarnation;
 }
 
-/** A lease of keys is held for as long as any instance that it announces. */
-export function heldUntil(stores: Stores, due: Due, hold: Hold): number {
-  const wait = waitOf(stores, due);
-  if (wait === null) return 0;
-  if (wait.kind === "lock") return keptUntil(hold, wait, defaultServiceSettings);
-  let until = 0;
-  for (const { instance, via } of providersOf(stores, due)) {
-    const settings = stores.state.catalog.serviceOf(instance).effectiveSettings;
-    if (via !== replacedByTwin) until = Math.max(until, keptUntil(hold, wait, settings));
+/** Null unless the deadline that the leader saw still stands, and has passed. */
+export function dueOf(stores: Stores, { kind, incarnation, dueAt }: End): Due | null {
+  const holder = stores.state.leases.find(incarnation);
+  if (holder === null || dueAt > stores.state.now) return null;
+  if (kind === "lease" || kind === "keyLease") {
+    const due = leaseDue(holder);
+    return due.at === dueAt && !followsKeys(stores, due) ? due : null;
   }
-  return until;
+  if (!(holder instanceof Registration)) return null;
+  const at = kind === "check" ? Math.min(...holder.checkDeadlines) : holder.instance.override?.endsAt;
+  return at === dueAt ? { kind, at, registration: holder } : null;
+}
+
+/** Such an instance ends with the leases of its keys. */
+export function followsKeys({ keyspace }: Stores, due: Due): boolean {
+  return (
+    due.kind === "lease" && keyspace.keysOf(due.registration.incarnation).some(({ lease }) => lease !== "")
+  );
 }
 
 export function waitOf(stores: Stores, due: Due): Wait | null {
@@ -115,7 +97,7 @@ function firstLeaseOrOverride(state: RegistryState): Due | null {
   return leaseDue(lease);
 }
 
-function leaseDue(lease: LeaseHolder): Due {
+export function leaseDue(lease: LeaseHolder): Due {
   if (lease instanceof KeyLease) return { kind: "keyLease", at: lease.dueAt, lease };
   if (lease instanceof Registration) return { kind: "lease", at: lease.dueAt, registration: lease };
   throw new Error(`the lease of ${lease.recordKey} belongs to neither an instance nor keys`);

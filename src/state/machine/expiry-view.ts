@@ -1,27 +1,66 @@
-/** Queries about expiry, for the leader's decisions and for the diagnosis. Every `now` is a cluster time. */
+/** The facts about expiry, for the leader's decisions and for the diagnosis. All times are cluster times. */
 
 import { holdCauses } from "../../base/lib/hold-causes.ts";
-import { aliveCheckOf, isLeaving } from "../registry/agents.ts";
-import type { Trouble } from "../registry/commands.ts";
-import type { Hold, Wait } from "../registry/data/holds.ts";
-import { never, Registration } from "../registry/data/registration.ts";
-import type { Instance } from "../registry/model.ts";
-import { checkWait, leaseWait } from "../registry/waits.ts";
-import { expiring, firstDue, heldUntil, overdue, providersOf, waitOf, type Stores } from "./due.ts";
+import { isInForce } from "../common/versions.ts";
+import { KeyLease } from "../keyspace/key-lease.ts";
+import { currentWindow } from "../registry/data/expiry-window.ts";
+import type { TroubleSpan, Wait } from "../registry/data/holds.ts";
+import { Registration } from "../registry/data/registration.ts";
+import type { ProtectionWindow } from "../registry/data/service.ts";
+import { lastSilenceOf, providerWait, silenceBefore, type Silence } from "../registry/hearing.ts";
+import { connectionSession, isNode, type Instance, type ServiceSettings } from "../registry/model.ts";
+import type { End } from "./commands.ts";
+import { expiring, holdsInEffect } from "./due-version-9.ts";
+import { dueBy, incarnationOf, providersOf, waitOf, type Due, type Stores } from "./due.ts";
 
 export interface Provider {
   readonly instance: Instance;
-  readonly wait: Wait;
-  /** Whether a presence connection of our API is attached. */
-  readonly isAttached: boolean;
+  /** The first of its deadlines. */
+  readonly dueAt: number;
+  /** Its last sign of life; -1 if unknown. */
+  readonly heardAt: number;
+  /** Its registration, or the end of `lastSilence`; -1 if unknown. */
+  readonly heardSince: number;
+  /** The silence that has begun or will begin without another sign of life. Null if none is expected. */
+  readonly silence: Silence | null;
+  /** The last one from which it returned. */
+  readonly lastSilence: Silence | null;
+  /** False if its registration is the only sign of life that it ever gave. */
+  readonly hasRenewed: boolean;
+  /** Whether it lives by a connection, whose end a member reports. */
+  readonly isConnection: boolean;
 }
 
-export interface HoldInEffect extends Hold {
+/** A deadline that has passed. */
+export interface Overdue extends Omit<End, "keepsInstances"> {
+  /** Null if no sign of life would have moved the deadline. */
+  readonly wait: Wait | null;
+  /** The instances that end with it. */
+  readonly providers: readonly Provider[];
+  /** Whether it is a lease with keys that announce nothing. */
+  readonly hasLocks: boolean;
+}
+
+export interface ServiceFacts {
+  readonly settings: ServiceSettings;
+  /** The window in which an expiry would count now. */
+  readonly window: ProtectionWindow;
+  /** How many instances the service had at the start of its latest window. */
+  readonly sizeBefore: number;
+  /** Instances that are not down for a check or a lease. */
+  readonly alive: number;
+}
+
+export interface HoldInEffect extends TroubleOfNamespace {
+  readonly since: number;
   /** How many overdue instances it keeps. */
   readonly instances: number;
-  /** When the last of them leaves, unless the trouble goes on. */
+  /** When the last of them leaves, and when at the latest if the trouble goes on. */
   readonly until: number;
+  readonly latestEnd: number;
 }
+
+type TroubleOfNamespace = Omit<TroubleSpan, "since" | "lastAt">;
 
 export class ExpiryView {
   readonly #stores: Stores;
@@ -35,68 +74,160 @@ export class ExpiryView {
     return this.#stores.state.holds.isOn;
   }
 
+  /** When an operator last ended the holds; -1 for never. */
+  get endedAt(): number {
+    return this.#stores.state.holds.endedAt;
+  }
+
+  get troubles(): readonly TroubleSpan[] {
+    return this.#stores.state.holds.all;
+  }
+
   /** Whether `expire` entries have other work than deadlines. A cluster whose memory is full may have no other entries. */
   get hasBacklog(): boolean {
     const { histories, backlog } = this.#stores.state;
     return histories.isExceeded || !backlog.isEmpty;
   }
 
-  holdFor(trouble: Trouble): Hold | undefined {
-    return this.#stores.state.holds.of(trouble);
+  get hasMarks(): boolean {
+    return this.#stores.state.held.size > 0;
   }
 
-  /** What an `expire` would act on first; null for nothing. During a hold, this looks at every lease. */
-  next(now: number): { readonly wait: Wait | null } | null {
-    const due = expiring(this.#stores, now).next().value;
-    return due === undefined ? null : { wait: waitOf(this.#stores, due) };
+  /** Before the rule `leaderDecides`: whether an `expire` would act on a deadline. */
+  isAnythingExpiring(now: number): boolean {
+    return expiring(this.#stores, now).next().value !== undefined;
   }
 
-  /** All instances that Rollcall waits to hear from, or an even sample of at most `size`. */
-  providers(size: number): readonly Provider[] {
-    const { state } = this.#stores;
-    const found: Provider[] = [];
-    // Many slots may be free, or belong to keys or to probed instances.
-    for (const slot of scattered(state.leases.slots).take(100 * size)) {
-      if (found.length >= size) break;
-      const holder = state.leases.holderOf(slot);
-      if (!(holder instanceof Registration)) continue;
-      const wait = leaseWait(state, holder) ?? checkWait(state, holder);
-      if (wait === null || wait.dueAt === never) continue;
-      for (const instance of this.#heardThrough(holder.instance))
-        found.push({ instance, wait, isAttached: holder.connection !== 0 });
-    }
-    return found.slice(0, size);
+  /** The earliest comes first. */
+  overdue(now: number): readonly Overdue[] {
+    return dueBy(this.#stores, now).map((due) => {
+      const wait = waitOf(this.#stores, due);
+      const providers = this.#endingWith(due, now).map((one) => this.#provider(one, wait));
+      const hasLocks = due.kind === "keyLease" && due.lease.keys.size > due.lease.describing.size;
+      return { kind: due.kind, incarnation: incarnationOf(due), dueAt: due.at, wait, providers, hasLocks };
+    });
   }
 
-  /**
-   * An agent's heartbeat stands for its whole machine. So the node counts as a service of its own with three
-   * providers, and two agents are enough for a census. An agent that was stopped says nothing about the network.
-   */
-  #heardThrough(instance: Instance): readonly Instance[] {
-    const alive = aliveCheckOf(instance);
-    if (alive === undefined) return [instance];
-    if (isLeaving(alive)) return [];
-    const machine = { ...instance, service: instance.id };
-    return [machine, machine, machine];
-  }
-
-  /** The holds that keep something now. An instance counts only for the first cause that explains its silence. */
-  holdsInEffect(now: number): readonly HoldInEffect[] {
-    const stores = this.#stores;
-    if (!stores.state.holds.mayKeepAny(now) || (firstDue(stores.state)?.at ?? Infinity) > now) return [];
-    const found = stores.state.holds.all
-      .toSorted((left, right) => holdCauses.indexOf(left.cause) - holdCauses.indexOf(right.cause))
-      .map((hold) => ({ hold, kept: new Set<Registration>(), until: 0 }));
-    for (const due of overdue(stores, now)) {
-      const ends = found.map(({ hold }) => heldUntil(stores, due, hold));
-      const first = found[ends.findIndex((end) => now < end)];
-      if (first === undefined) continue;
-      first.until = Math.max(first.until, ...ends);
-      for (const provider of providersOf(stores, due)) first.kept.add(provider);
-    }
-    return found.flatMap(({ hold, kept, until }) =>
-      until > 0 ? { ...hold, instances: kept.size, until } : [],
+  /** An instance stays while any of its keys has a lease that is not over. */
+  #endingWith(due: Due, now: number): readonly Registration[] {
+    const { keyspace } = this.#stores;
+    const all = providersOf(this.#stores, due);
+    if (due.kind !== "keyLease") return all;
+    return all.filter(({ incarnation }) =>
+      keyspace.keysOf(incarnation).every(({ lease }) => (keyspace.lease(lease)?.dueAt ?? 0) <= now),
     );
+  }
+
+  /** The instances that are marked as held, in no order. */
+  marked(): IteratorObject<Pick<Provider, "instance" | "dueAt"> & { readonly isLingering: boolean }> {
+    return this.#stores.state.held.values().map(({ instance, firstDeadline, suspicion }) => ({
+      instance,
+      dueAt: firstDeadline,
+      isLingering: suspicion?.brokeAt !== undefined,
+    }));
+  }
+
+  service(instance: Instance, now: number): ServiceFacts {
+    const { catalog, counters } = this.#stores.state;
+    const service = catalog.serviceOf(instance);
+    return {
+      settings: service.effectiveSettings,
+      window: currentWindow(service, { now, counters }),
+      sizeBefore: service.window?.base ?? 0,
+      alive: service.aliveCount,
+    };
+  }
+
+  /** All instances of its service, in no order. */
+  siblings(instance: Instance): readonly Provider[] {
+    const service = this.#stores.state.catalog.serviceOf(instance);
+    return Array.from(service.registrations(), (one) => this.#provider(one));
+  }
+
+  instancesIn(namespace: string): number {
+    return this.#stores.state.usage.of("namespace", namespace).instances;
+  }
+
+  /** All instances of the namespace, or an even sample of this size. */
+  sample(namespace: string, size: number): readonly Provider[] {
+    const { catalog, leases } = this.#stores.state;
+    const all =
+      this.instancesIn(namespace) <= size
+        ? catalog.servicesFrom(namespace, "").flatMap((service) => service.registrations())
+        : scattered(leases.slots)
+            .map((slot) => leases.holderOf(slot))
+            .filter((holder) => holder instanceof Registration)
+            .filter(({ instance }) => instance.namespace === namespace);
+    return all
+      .take(size)
+      .map((one) => this.#provider(one))
+      .toArray();
+  }
+
+  /** The instances that have registered since this time. This looks at every lease. */
+  registeredSince(time: number): readonly Provider[] {
+    const { leases } = this.#stores.state;
+    const found: Provider[] = [];
+    for (let slot = 0; slot < leases.slots; slot += 1) {
+      const holder = leases.holderOf(slot);
+      if (holder instanceof Registration && holder.heardSince >= time && holder.lastSilence === null)
+        found.push(this.#provider(holder));
+    }
+    return found;
+  }
+
+  /** When any lease of keys was last renewed; -1 if there is none. This looks at every lease. */
+  get keysHeardAt(): number {
+    const { leases } = this.#stores.state;
+    let last = -1;
+    for (let slot = 0; slot < leases.slots; slot += 1) {
+      const holder = leases.holderOf(slot);
+      if (holder instanceof KeyLease) last = Math.max(last, holder.dueAt - holder.lease.ttlMs);
+    }
+    return last;
+  }
+
+  #provider(registration: Registration, wait = providerWait(this.#stores.state, registration)): Provider {
+    const { instance, firstDeadline, heardAt, heardSince, connection } = registration;
+    const isRenewed = wait?.kind === "lease" || wait?.kind === "heartbeat";
+    return {
+      instance,
+      dueAt: firstDeadline,
+      heardAt: isRenewed ? wait.heardAt : heardAt,
+      heardSince,
+      hasRenewed: heardSince < 0 || registration.pauseMs > 0,
+      silence: wait && silenceBefore(wait, registration),
+      lastSilence: lastSilenceOf(this.#stores.state, registration),
+      isConnection:
+        connection !== 0 ||
+        wait?.kind === "connection" ||
+        instance.session?.startsWith(connectionSession) === true,
+    };
+  }
+
+  /** The held instances by their cause and their namespace. Mass-expiry protection is a matter of each service. */
+  holdsInEffect(now: number): readonly HoldInEffect[] {
+    const { state } = this.#stores;
+    if (!isInForce("leaderDecides", state.counters)) return holdsInEffect(this.#stores, now);
+    const found = new Map<string, HoldInEffect>();
+    for (const { instance } of state.held) {
+      const { cause, member, heardAt, until } = instance.held!;
+      if (cause === "protection" || isNode(instance)) continue;
+      const { namespace } = instance;
+      const name = `${holdCauses.indexOf(cause)} ${member} ${namespace}`;
+      const known = found.get(name) ?? { since: 0, instances: 0, until: 0 };
+      const [since, last] = [Math.max(known.since, heardAt), Math.max(known.until, until)];
+      found.set(name, {
+        cause,
+        member,
+        namespace,
+        since,
+        instances: known.instances + 1,
+        until: last,
+        latestEnd: last,
+      });
+    }
+    return [...found.keys()].sort().map((name) => found.get(name)!);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Renewal and expiry, which work the same for the leases of instances and of keys: they are renewed by incarnation,
- * and end when an `expire` entry finds them due.
+ * and end when an `expire` entry names them.
  */
 
 import type { KeyspaceContext } from "../keyspace/keyspace.ts";
@@ -11,12 +11,16 @@ import { endLease } from "../keyspace/leases.ts";
 import { applyBacklog } from "../registry/apply/backlog.ts";
 import { expireOrReap, reviewMaintenance } from "../registry/apply/dead-machines.ts";
 import { expireOne } from "../registry/apply/expire.ts";
+import { markHeld } from "../registry/apply/holds.ts";
+import type { ReleaseHeld } from "../registry/commands.ts";
+import { ownHold } from "../registry/model.ts";
 import { keepAlive } from "../registry/apply/keep-alive.ts";
 import { endOverride } from "../registry/apply/override.ts";
 import { registryLimits } from "../registry/limits.ts";
 import { Registration } from "../registry/data/registration.ts";
-import { expiring, type Due } from "./due.ts";
-import type { CommandResult, Renew } from "./commands.ts";
+import { expiring } from "./due-version-9.ts";
+import { dueOf, type Due } from "./due.ts";
+import type { CommandResult, End, Expire, Renew } from "./commands.ts";
 import { isInForce } from "../common/versions.ts";
 
 export function applyRenew(context: KeyspaceContext, command: Renew): CommandResult {
@@ -34,31 +38,70 @@ export function applyRenew(context: KeyspaceContext, command: Renew): CommandRes
   return { ok: true, kind: "renew", ttlsMs };
 }
 
-/**
- * The only command by which time removes anything. It acts on what is due by the entry's own time and not
- * held, and on at most registryLimits.expiriesPerEntry things. The next entry does the rest.
- */
-export function applyExpire(context: KeyspaceContext): CommandResult {
+/** Acts on at most registryLimits.expiriesPerEntry things. The next entry does the rest. */
+export function applyExpire(context: KeyspaceContext, { decisions }: Expire): CommandResult {
   const { state } = context;
   let expired = 0;
   let suspected = 0;
-  const dues = expiring(context, state.now);
+  const { ends = [], marks = [] } = decisions ?? {};
+  const dues = isInForce("leaderDecides", state.counters)
+    ? named(context, ends)
+    : expiring(context, state.now);
   for (let acted = 0; acted < registryLimits.expiriesPerEntry; acted += 1) {
-    const due = dues.next().value;
+    const due: Ending | undefined = dues.next().value;
     if (due === undefined) break;
     if (due.kind === "override") endOverride(context, due.registration);
     else if (due.kind === "keyLease") {
       // Each of its keys counts, but a lease ends in one entry.
       if (isInForce("boundedEntries", state.counters)) acted += Math.max(0, due.lease.keys.size - 1);
-      expireKeyLease(context, due.lease);
+      expireKeyLease(context, due.lease, due.keepsInstances === true);
     } else if (due.kind === "lease" && waitsForKeys(context, due.registration)) continue;
-    else if (endOf(due)(context, due.registration)) {
-      expired += 1;
-      deleteKeysOf(context, due.registration.incarnation);
-    } else suspected += 1;
+    else if (endInstance(context, due)) expired += 1;
+    else suspected += 1;
+  }
+  for (const { incarnation, dueAt, hold } of marks.slice(0, registryLimits.expiriesPerEntry)) {
+    const holder = state.leases.find(incarnation);
+    if (!(holder instanceof Registration) || holder.firstDeadline !== dueAt) continue;
+    markHeld(context, holder, hold);
+    if (hold !== null) suspected += 1;
   }
   applyBacklog(context);
   return { ok: true, kind: "expire", expired, suspected };
+}
+
+type Ending = Due & { readonly keepsInstances?: boolean };
+
+/** The caller acts on each before it takes the next. */
+function* named(context: KeyspaceContext, ends: readonly End[]): Generator<Ending, undefined> {
+  for (const end of ends) {
+    const due = dueOf(context, end);
+    if (due !== null) yield { ...due, keepsInstances: end.keepsInstances };
+  }
+}
+
+/** The keys that announce a released instance go with it. Their lease stays, because others may use it. */
+export function applyReleaseHeld(
+  context: KeyspaceContext,
+  { namespace, service, ids }: ReleaseHeld,
+): CommandResult {
+  const { catalog, now } = context.state;
+  const released = ids.slice(0, registryLimits.expiriesPerEntry).filter((id) => {
+    const registration = catalog.find({ namespace, service, id });
+    if (registration === null || ownHold(registration.instance) === null) return false;
+    const { instance, dueAt, checkDeadlines } = registration;
+    const isOfCheck = dueAt > now && checkDeadlines.some((at) => at <= now);
+    if (!isOfCheck && !instance.hasLease) return false;
+    endInstance(context, { kind: isOfCheck ? "check" : "lease", at: now, registration });
+    return true;
+  });
+  return { ok: true, kind: "releaseHeld", released };
+}
+
+/** Returns false if the instance stays listed, such as with a critical check. */
+function endInstance(context: KeyspaceContext, due: Exclude<Due, { kind: "keyLease" }>): boolean {
+  const isGone = endOf(due)(context, due.registration);
+  if (isGone) deleteKeysOf(context, due.registration.incarnation);
+  return isGone;
 }
 
 function endOf({ kind, registration }: Exclude<Due, { kind: "keyLease" }>): typeof expireOne {
@@ -81,13 +124,14 @@ function waitsForKeys({ state, keyspace }: KeyspaceContext, registration: Regist
  * The keys are deleted with their lease, even when mass-expiry protection keeps the instances that they have
  * announced.
  */
-function expireKeyLease(context: KeyspaceContext, lease: KeyLease): void {
+function expireKeyLease(context: KeyspaceContext, lease: KeyLease, keepsInstances: boolean): void {
   const kept = new Set<string>();
   for (const name of lease.sortedKeys()) {
     const registration = instanceOf(context, context.keyspace.keys.get(name)!);
     if (registration === null) continue;
     const keys = context.keyspace.keysOf(registration.incarnation);
-    if (keys.some((key) => key.lease !== lease.lease.id) || expireOne(context, registration)) continue;
+    if (keys.some((key) => key.lease !== lease.lease.id)) continue;
+    if (!keepsInstances && expireOne(context, registration)) continue;
     if (isInForce("keysEndWithLease", context.state.counters))
       context.keyspace.announcing.detach(registration.incarnation);
     else kept.add(name);

@@ -44,6 +44,7 @@ const kinds = [
   "reportChecks",
   "noteTrouble",
   "changeHolds",
+  "releaseHeld",
   ...administrationKinds,
 ] as const satisfies readonly Success["kind"][];
 
@@ -89,6 +90,8 @@ function successFields(result: Success): readonly unknown[] {
       return [result.results.map(resultToArray)];
     case "renewLease":
       return [result.incarnation, result.ttlMs];
+    case "releaseHeld":
+      return [result.released];
     case "expire":
       return [result.expired, result.suspected];
     case "setSettings":
@@ -171,6 +174,8 @@ function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
     }
     case "renewLease":
       return { ok, kind, incarnation: fields.integer(), ttlMs: fields.integer() };
+    case "releaseHeld":
+      return { ok, kind, released: fields.list("released", (item) => item.text()) };
     case "expire":
       return { ok, kind, expired: fields.integer(), suspected: fields.integer() };
     case "setSettings":

@@ -59,8 +59,9 @@ const needs: { readonly [Kind in CommandKind]: Needs<Extract<Command, { kind: Ki
     lastingDrains: ({ isDisconnect }) => isDisconnect === true,
     holds: ({ afterMs }) => afterMs !== undefined,
   },
-  expire: {},
-  noteTrouble: { holds: always },
+  expire: { leaderDecides: ({ decisions }) => decisions !== undefined },
+  noteTrouble: { holds: always, leaderDecides: ({ span }) => span !== undefined },
+  releaseHeld: { leaderDecides: always },
   changeHolds: { holds: always },
   setOverride: {
     wideLimits: ({ override }) =>

@@ -30,3 +30,8 @@ export function hasLivingAgent(node: Instance | null): boolean {
 export function isLeaving(check: Defined): boolean {
   return isAliveCheck(check) && check.definition.deregisterAfterMs !== null;
 }
+
+export function isStoppedAgent(node: Instance): boolean {
+  const alive = aliveCheckOf(node);
+  return alive !== undefined && isLeaving(alive);
+}

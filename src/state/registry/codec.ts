@@ -3,6 +3,7 @@
  * so only this file knows the order of their fields.
  */
 
+import { heldCauses } from "../../base/lib/hold-causes.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
 import {
@@ -19,6 +20,8 @@ import {
   plainHealth,
   type Declaration,
   type HealthRules,
+  type Held,
+  type Hold,
   type Instance,
   type InstanceKey,
   type Override,
@@ -123,8 +126,9 @@ type Condition = Pick<Instance, keyof typeof plainHealth>;
 
 /** Null for `plainHealth`. */
 function conditionFields(condition: Condition): readonly unknown[] | null {
-  const { hasLease, node, checks, lapsed, drain, inherited } = condition;
-  if (hasLease && checks.length === 0 && !lapsed && (node ?? drain ?? inherited) === null) return null;
+  const { hasLease, node, checks, lapsed, drain, inherited, held } = condition;
+  if (hasLease && checks.length === 0 && !lapsed && (node ?? drain ?? inherited ?? held) === null)
+    return null;
   return [
     hasLease,
     node,
@@ -132,6 +136,7 @@ function conditionFields(condition: Condition): readonly unknown[] | null {
     lapsed,
     drain?.reason ?? null,
     inherited === null ? null : [inherited.status, inherited.reason],
+    ...(held === null ? [] : [[...holdFields(held), held.wallOffsetMs, held.isOfNode]]),
   ];
 }
 
@@ -146,7 +151,26 @@ function readCondition(fields: FieldReader): Condition {
       status: inner.oneOf(["draining", "down"]),
       reason: inner.text(),
     })),
+    held: fields.hasMore() ? fields.nested("held", readHeld) : null,
   };
+}
+
+export function holdFields({ cause, member, heardAt, until, locksUntil }: Hold): readonly unknown[] {
+  return [cause, member, heardAt, until, locksUntil];
+}
+
+export function readHold(fields: FieldReader): Hold {
+  return {
+    cause: fields.oneOf(heldCauses),
+    member: fields.textOrNull(),
+    heardAt: fields.integer(),
+    until: fields.integer(),
+    locksUntil: fields.integer(),
+  };
+}
+
+function readHeld(fields: FieldReader): Held {
+  return { ...readHold(fields), wallOffsetMs: fields.integer(), isOfNode: fields.boolean() };
 }
 
 /** Fields at the end that older releases do not know are written only up to the last one that is set. */

@@ -105,9 +105,27 @@ export interface Trouble {
   readonly member: string | null;
 }
 
-/** Begins or continues a hold of expiry. */
+/** When a trouble was seen, in cluster time. */
+export interface Span {
+  readonly since: number;
+  readonly lastAt: number;
+  /** For probes: the namespace that gave no response. Otherwise null. */
+  readonly namespace: string | null;
+}
+
+/** Records a trouble, so that the next leader knows it too. */
 export interface NoteTrouble extends Trouble {
   readonly kind: "noteTrouble";
+  /** Absent before the rule `leaderDecides`. */
+  readonly span?: Span;
+}
+
+/** Expires those of the named instances that are held. */
+export interface ReleaseHeld {
+  readonly kind: "releaseHeld";
+  readonly namespace: string;
+  readonly service: string;
+  readonly ids: readonly string[];
 }
 
 /** An operator's decision. `end` lets go of all that is silent now, also what the protection of a service keeps. */
@@ -209,6 +227,7 @@ export type RegistrySuccess =
     }
   | { readonly ok: true; readonly kind: "noteTrouble" }
   | { readonly ok: true; readonly kind: "changeHolds" }
+  | { readonly ok: true; readonly kind: "releaseHeld"; readonly released: readonly string[] }
   | { readonly ok: true; readonly kind: "removeService"; readonly revision: number };
 
 export type RegistryResult = RegistrySuccess | Failure;

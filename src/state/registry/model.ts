@@ -3,6 +3,7 @@
  * lease. Limits are in limits.ts.
  */
 
+import type { HeldCause } from "../../base/lib/hold-causes.ts";
 import { nodesPlace } from "../../base/lib/reserved.ts";
 import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
 import { isFailing, isPending, type Check, type ProbeCheck } from "./checks.ts";
@@ -68,6 +69,26 @@ export interface InheritedStatus {
   readonly reason: string;
 }
 
+/** The leader's decision to keep an overdue instance listed. All times are cluster times. */
+export interface Hold {
+  readonly cause: HeldCause;
+  /** Null unless the cause is the failure of one member. */
+  readonly member: string | null;
+  readonly heardAt: number;
+  /** When the instance leaves unless it is heard, as far as the leader knows. */
+  readonly until: number;
+  /** When the locks that depend on the instance pass on. At most `until`. */
+  readonly locksUntil: number;
+}
+
+/** The mark of a held instance. It informs, and keeps nothing: an instance stays until an `expire` names it. */
+export interface Held extends Hold {
+  /** Turns a cluster time into the leader's wall clock. For people only. */
+  readonly wallOffsetMs: number;
+  /** Its node is held, and it ends with that. */
+  readonly isOfNode: boolean;
+}
+
 /** What happens when the heartbeats of an instance stop, if it is not removed at once. */
 export interface HealthRules {
   /**
@@ -111,6 +132,7 @@ export interface Instance extends InstanceKey {
   readonly lapsed: boolean;
   readonly drain: Drain | null;
   readonly inherited: InheritedStatus | null;
+  readonly held: Held | null;
 }
 
 /** What an instance has when it lives by its lease alone, and nobody has drained it. */
@@ -121,6 +143,7 @@ export const plainHealth = {
   lapsed: false,
   drain: null,
   inherited: null,
+  held: null,
 } as const satisfies Partial<Instance>;
 
 export { nodesPlace };
@@ -133,6 +156,10 @@ export function isNode({ namespace, service }: Omit<InstanceKey, "id">): boolean
 export function nodeOf(instance: InstanceKey & Pick<Instance, "node" | "declared">): string | null {
   if (isNode(instance)) return null;
   return instance.node ?? (instance.namespace === "default" ? instance.declared.host : null);
+}
+
+export function ownHold({ held }: Pick<Instance, "held">): Held | null {
+  return held?.isOfNode === false ? held : null;
 }
 
 /** The beginning of a session that stands for a connection. Another such session may be the same process. */

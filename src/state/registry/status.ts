@@ -18,13 +18,14 @@ export function statusCause(instance: Instance): string | null {
   return pending === undefined ? null : `${nameCheck(pending)} has not passed yet`;
 }
 
-/** Whether the instance is listed only for now: its lease is over, or protection holds one of its checks. */
-export function isSuspect({ suspect, checks }: Instance): boolean {
-  return suspect || isHeld(checks);
+/** Whether the instance is listed only for now: it is held, or its connection broke. */
+export function isSuspect(instance: Instance): boolean {
+  return instance.suspect || isHeld(instance);
 }
 
-export function isHeld(checks: readonly Check[]): boolean {
-  return checks.some(({ result }) => result.isHeld);
+/** Before the rule `leaderDecides`, protection held single checks. */
+export function isHeld({ held, checks }: Instance): boolean {
+  return held !== null || checks.some(({ result }) => result.isHeld);
 }
 
 const kindNames = { http: "HTTP", tcp: "TCP", grpc: "gRPC", ttl: "TTL", external: "external" } as const;

@@ -1,4 +1,4 @@
-/** What each deadline of an instance waits for, so that holds and the leader's census treat all protocols alike. */
+/** What each deadline of an instance waits for, so that holds treat all protocols alike. */
 
 import { failsOverMark } from "../../base/lib/reserved.ts";
 import { isAliveCheck } from "./agents.ts";

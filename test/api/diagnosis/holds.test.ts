@@ -18,7 +18,7 @@ const tokens = [
 ];
 
 /** One instance is 2 s overdue. */
-async function held(trouble: Trouble = { cause: "silence", member: null }) {
+async function held(trouble: Trouble = { cause: "outage", member: null }) {
   const { url, member } = await servedMember({ tokens });
   const as = (token: string, ...args: string[]) => rollcall(...args, "--server", url, "--token", token);
   await fetch(`${url}/v1/services/web/instances/a`, {
@@ -27,13 +27,14 @@ async function held(trouble: Trouble = { cause: "silence", member: null }) {
     body: JSON.stringify({ host: "127.0.0.1", port: 80, ttlMs: 10_000 }),
   });
   member.advance(9_000);
-  member.commit({ kind: "noteTrouble", ...trouble });
+  const now = member.clusterNow();
+  member.commit({ kind: "noteTrouble", ...trouble, span: { since: now, lastAt: now, namespace: null } });
   member.advance(3_000);
   return { url, member, as };
 }
 
 const sentence =
-  "Expiry is held, because most providers stopped renewing together. The trouble began 3s ago. It keeps 1 overdue instance for another 27s, or up to 5m if the trouble lasts.";
+  "Expiry is held, because the cluster was down or had no leader. The trouble began 12s ago. It keeps 1 overdue instance for another 27s.";
 
 test("every reader learns why expiry is held, and until when", async () => {
   const { as } = await held();
@@ -60,23 +61,24 @@ async function read(url: string, token: string): Promise<string> {
 }
 
 test("doctor and the metrics report a hold, and that holds are off", async () => {
-  const { as, url } = await held();
+  const { as, url, member } = await held();
   expect(await as("operator", "doctor")).toMatchObject({
     status: 1,
     printed: expect.stringContaining(`1. ${sentence}`),
   });
   expect(await read(`${url}/metrics`, "team")).toMatch(
-    /rollcall_expiry_held_seconds\{cause="silence".*\} 27\n/,
+    /rollcall_expiry_held_seconds\{cause="outage".*\} 27\n/,
   );
   await as("operator", "holds", "off");
-  expect((await as("operator", "doctor")).printed).toContain("1. Holds are off");
+  member.advance(100);
+  expect((await as("operator", "doctor")).printed).toContain("Holds are off");
   expect(await read(`${url}/metrics`, "team")).toMatch(
-    /rollcall_expiry_held_seconds\{cause="silence".*\} 0\n/,
+    /rollcall_expiry_held_seconds\{cause="outage".*\} 0\n/,
   );
 });
 
 test.for([
-  [{ cause: "silence", member: null }, "expiry_held\n"],
+  [{ cause: "outage", member: null }, "expiry_held\n"],
   [{ cause: "member", member: "n1" }, "service_not_up\nexpiry_held\n"],
 ] as const)(
   "only trouble of the whole fleet replaces the problems of services: %j",

@@ -129,7 +129,7 @@ test("a refused connection counts during a hold", async () => {
 
 test("a hold ends after five minutes, and the protection of a service does not begin anew", async () => {
   const fleet = await cutOff({ serviceOf: (i) => i % 2 });
-  await fleet.pass(289_000);
+  await fleet.pass(285_000);
   expect(passing(fleet)).toBe(12);
   await fleet.pass(7_000);
   expect(passing(fleet)).toBe(0);
@@ -143,9 +143,9 @@ test.each(["end", "off"] as const)("an operator's %s lets go of held probes", as
 });
 
 test("a provider that died during a cut goes down when the others have had time to return", async () => {
-  const fleet = await cutOff();
+  const fleet = await cutOff({ serviceOf: (i) => i % 4 });
   fleet.target = (id) => (id === "0" ? "silent" : "passing");
-  await fleet.pass(50_000);
+  await fleet.pass(64_000);
   expect([passing(fleet), held(fleet)]).toEqual([11, []]);
 });
 
@@ -164,7 +164,9 @@ test("slow members hold the silence of a single provider", async () => {
   const fleet = await healthy({ size: 1 });
   fleet.target = () => "silent";
   for (let second = 0; second < 10; second += 1) {
-    fleet.state.commit({ kind: "noteTrouble", cause: "slow", member: null });
+    const now = fleet.state.clusterNow();
+    const span = { since: now, lastAt: now + 1_000, namespace: null };
+    fleet.state.commit({ kind: "noteTrouble", cause: "slow", member: null, span });
     await fleet.pass(1_000);
   }
   expect([passing(fleet), held(fleet)]).toEqual([1, ["slow 1"]]);

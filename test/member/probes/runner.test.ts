@@ -208,20 +208,18 @@ test("members that all lack file descriptors take nothing down", async () => {
   expect(await fewestUp(fleet, 8_000)).toBe(8);
 });
 
-test("when an outage ends, protection releases the instance that still hangs, and no other", async () => {
+test("a minute after an outage, protection releases the instance that still hangs, and no other", async () => {
   const fleet = await healthy(8);
   fleet.target = () => "silent";
   await fleet.pass(6_000);
-  const held = fleet.state.registry
-    .instances("default", "web")
-    .filter(({ checks }) => checks[0]!.result.isHeld);
+  const held = fleet.state.registry.instances("default", "web").filter((instance) => instance.held !== null);
   const takenDown = new Set<string>();
   fleet.state.onEvents((events) => {
     for (const event of events)
       if (event.type === "put" && statusOf(event.instance) === "down") takenDown.add(event.instance.id);
   });
   fleet.target = (id, member) => (id === held[0]!.id || member === "n1" ? "silent" : "passing");
-  await fleet.pass(8_000);
+  await fleet.pass(68_000);
   expect([...takenDown]).toEqual([held[0]!.id]);
   expect(fleet.counts).toMatchObject({ up: 7, down: 1, suspect: 0 });
 });

@@ -10,6 +10,7 @@
 import type { Index } from "../../../src/cluster/raft/types.ts";
 import type { RegistryEvent } from "../../../src/state/machine/commands.ts";
 import type { KeyChange } from "../../../src/state/keyspace/model.ts";
+import { isAnythingExpiring } from "../../support/expiry.ts";
 import type { Violate } from "../violation.ts";
 import type { AgreedState } from "./agreed-state.ts";
 import type { CommittedBy } from "./committed-log.ts";
@@ -144,9 +145,9 @@ export class Leases {
     if (isNewTurn) this.#stampedUnknowing = by.stampedUpTo;
     const latest = stamp - this.#clocks.lateMaxMs - 1;
     const first = registry.nextDeadline();
-    if (first === null || first > latest || registry.expiry.next(latest) === null) return;
+    if (first === null || first > latest || !isAnythingExpiring(registry, latest)) return;
     // If a hold has kept the first deadline, all that is known is that something had to go by `latest`.
-    const deadline = registry.expiry.next(first) === null ? latest : first;
+    const deadline = isAnythingExpiring(registry, first) ? first : latest;
     const knownAt = Math.max(deadline, this.#stampedUnknowing, this.#knownAt(deadline, by.appliedIndex));
     if (knownAt + this.#clocks.lateMaxMs < stamp)
       this.#violate(

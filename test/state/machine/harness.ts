@@ -19,6 +19,7 @@ import { Machine } from "../../../src/state/machine/machine.ts";
 import type { StateRecord, Totals } from "../../../src/state/common/record-format.ts";
 import type { InstanceFilter } from "../../../src/state/registry/view.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
+import { expireAt } from "../../support/expiry.ts";
 
 export const everything: InstanceFilter = {
   statuses: null,
@@ -100,7 +101,7 @@ export class Harness {
   /** Lets time pass, then expires what is due, as a leader would. */
   pass(ms: number): SuccessOf<"expire"> {
     this.now += ms;
-    return this.ok({ kind: "expire" });
+    return this.ok(expireAt(this.registry, this.now, this.version));
   }
 
   find(key: InstanceKey): Instance {

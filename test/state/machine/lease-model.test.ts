@@ -128,7 +128,7 @@ function take(harness: Harness, one: Step): void {
       harness.do({ ...deregister(one.id), incarnation: one.incarnation });
       return;
     case "expire":
-      harness.do({ kind: "expire" });
+      harness.pass(0);
       return;
     case "pass":
       harness.now += one.ms;
@@ -139,6 +139,7 @@ function take(harness: Harness, one: Step): void {
 test("leases, revisions and incarnations are those of a simple model after every step", () => {
   checkProperty("machine/lease-model", 400, fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
     const [model, harness] = [new Model(), new Harness()];
+    harness.ok({ kind: "changeHolds", change: "off" });
     for (const one of steps) {
       model.take(one);
       take(harness, one);

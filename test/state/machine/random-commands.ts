@@ -4,8 +4,13 @@
 
 import { declarationDefaults } from "../../../src/state/registry/declaration.ts";
 import fc from "fast-check";
-import { holdCauses } from "../../../src/base/lib/hold-causes.ts";
-import type { Command, CommandKind, Envelope } from "../../../src/state/machine/commands.ts";
+import { heldCauses, holdCauses } from "../../../src/base/lib/hold-causes.ts";
+import {
+  dueKinds,
+  type Command,
+  type CommandKind,
+  type Envelope,
+} from "../../../src/state/machine/commands.ts";
 import {
   grantLease,
   nodeWrites,
@@ -215,6 +220,28 @@ const operation = fc.oneof(
   { weight: 1, arbitrary: deregister.map(spread) },
 );
 
+const time = fc.nat(10).map((seconds) => seconds * 1_000);
+
+const hold = fc.record({
+  cause: fc.constantFrom(...heldCauses),
+  member: fc.constantFrom(null, "n1"),
+  heardAt: time,
+  until: time,
+  locksUntil: time,
+});
+
+const decisions = fc.record({
+  ends: fc.array(
+    fc.record({
+      kind: fc.constantFrom(...dueKinds),
+      incarnation: revision,
+      dueAt: time,
+      keepsInstances: fc.boolean(),
+    }),
+  ),
+  marks: fc.array(fc.record({ incarnation: revision, dueAt: time, hold: maybe(hold) })),
+});
+
 const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { kind: Kind }>> } = {
   register: register.map(spread),
   renewOne: renewOne.map(spread),
@@ -229,11 +256,25 @@ const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { 
     },
     { requiredKeys: ["kind", "incarnations"] },
   ),
-  expire: fc.constant({ kind: "expire" as const }),
-  noteTrouble: fc.record({
-    kind: fc.constant("noteTrouble" as const),
-    cause: fc.constantFrom(...holdCauses),
-    member: fc.constantFrom(null, "n1", "n2"),
+  // `withDecisions` in random-logs.ts gives an `expire` without decisions some that meet the state.
+  expire: fc.oneof(
+    { weight: 5, arbitrary: fc.constant({ kind: "expire" as const }) },
+    { weight: 1, arbitrary: fc.record({ kind: fc.constant("expire" as const), decisions }) },
+  ),
+  noteTrouble: fc.record(
+    {
+      kind: fc.constant("noteTrouble" as const),
+      cause: fc.constantFrom(...holdCauses),
+      member: fc.constantFrom(null, "n1", "n2"),
+      span: fc.record({ since: time, lastAt: time, namespace: fc.constantFrom(null, "blue") }),
+    },
+    { requiredKeys: ["kind", "cause", "member"] },
+  ),
+  releaseHeld: fc.record({
+    kind: fc.constant("releaseHeld" as const),
+    namespace: fc.constant("default"),
+    service: fc.constantFrom("web", "web", "api"),
+    ids: fc.array(fc.constantFrom("a", "b", "c", "d"), { maxLength: 5 }),
   }),
   changeHolds: fc.record({
     kind: fc.constant("changeHolds" as const),
@@ -296,6 +337,7 @@ const weights: Record<CommandKind, number> = {
   expire: 4,
   noteTrouble: 2,
   changeHolds: 1,
+  releaseHeld: 1,
   setOverride: 5,
   setSettings: 1,
   presence: 3,

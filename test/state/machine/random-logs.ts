@@ -1,16 +1,21 @@
 /** Applies random entries, and shows all of the resulting state, for properties that compare two members. */
 
 import { keyRoots } from "../../../src/state/keyspace/model.ts";
-import type { Command } from "../../../src/state/machine/commands.ts";
+import type { Command, Envelope } from "../../../src/state/machine/commands.ts";
 import type { Machine } from "../../../src/state/machine/machine.ts";
 import { everything, type Harness } from "./harness.ts";
+import { isInForce } from "../../../src/state/common/versions.ts";
+import type { Overdue } from "../../../src/state/machine/expiry-view.ts";
 import type { RandomEntry } from "./random-commands.ts";
 
 export function apply(harness: Harness, one: RandomEntry): unknown {
   harness.now += one.passMs;
-  return harness.entry(
-    ...one.envelopes.map((envelope) => ({ ...envelope, command: aimed(harness, envelope.command) })),
-  );
+  const envelopes = one.envelopes.map((envelope) => ({
+    ...envelope,
+    command: aimed(harness, envelope.command),
+  }));
+  const decides = isInForce("leaderDecides", { commandVersion: harness.version });
+  return harness.entry(...(decides ? withDecisions(envelopes, harness.registry, harness.now) : envelopes));
 }
 
 /** Lets most incarnations and connections of a random command meet what there is. */
@@ -80,4 +85,29 @@ export function answers(registry: Machine): unknown {
         .map((lease) => [lease.id, { ...lease, keys: lease.keys() }]),
     ),
   };
+}
+
+/**
+ * Gives each `expire` the decisions of a whimsical leader, which holds a third of what is due. Unlike the real rule, it
+ * reads only what is in the records, so a restarted member gets the same.
+ */
+export function withDecisions(envelopes: readonly Envelope[], registry: Machine, now: number): Envelope[] {
+  const overdue = registry.expiry.overdue(now);
+  const isHeld = ({ incarnation, wait }: Overdue): boolean =>
+    wait !== null && (incarnation + now / 100) % 3 === 0;
+  const hold = { cause: "silence", member: null, heardAt: 0, until: now + 5_000, locksUntil: now } as const;
+  const decisions = {
+    ends: overdue
+      .filter((due) => !isHeld(due))
+      .map(({ kind, incarnation, dueAt }) => ({ kind, incarnation, dueAt, keepsInstances: dueAt % 7 === 0 })),
+    marks: overdue
+      .filter(isHeld)
+      .flatMap(({ providers }) =>
+        providers.map(({ instance, dueAt }) => ({ incarnation: instance.incarnation, dueAt, hold })),
+      )
+      .sort((left, right) => left.incarnation - right.incarnation),
+  };
+  return envelopes.map((one) =>
+    one.command.kind === "expire" ? { ...one, command: { decisions, ...one.command } } : one,
+  );
 }

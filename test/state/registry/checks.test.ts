@@ -95,7 +95,8 @@ test("a failure to connect counts only when all voters have seen it", () => {
   harness.ok(report("a", "tcp", "refused", "connection reset"), { member: "n3" });
   expect(status(harness)).toBe("up");
   harness.ok(report("a", "tcp", "silent", "timeout"), { member: "n2" });
-  expect(status(harness)).toBe("down");
+  harness.pass(0);
+  expect(statusCause(harness.find(aKey("a")))).toBe('TCP check "tcp" failed at n2: timeout');
   harness.ok(report("a", "tcp", "passing"), { member: "n2" });
   expect(harness.find(aKey("a")).checks[0]?.result).toMatchObject({ status: "passing", silentFor: [] });
 });
@@ -106,6 +107,7 @@ test("the timeout of a member that has gone confirms nothing, and a single voter
   harness.ok({ ...report("a", "tcp", "silent"), voters: ["n2", "n3"] }, { member: "n2" });
   expect(status(harness)).toBe("up");
   harness.ok({ ...report("a", "tcp", "silent"), voters: ["n2"] }, { member: "n2" });
+  harness.pass(0);
   expect(status(harness)).toBe("down");
 });
 
@@ -123,8 +125,11 @@ test("protection holds half of the silent instances for its time, and then all c
   const summary = (): unknown => harness.registry.service("default", "web");
   for (const id of eight)
     for (const member of ["n1", "n2", "n3"]) harness.ok(report(id, "tcp", "silent"), { member });
+  harness.pass(0);
   harness.restart();
-  harness.pass(299_999);
+  const { heardAt, until } = harness.find(aKey(eight.at(-1)!)).held!;
+  expect(until - heardAt).toBe(300_000);
+  harness.pass(until - harness.now - 1);
   expect(summary()).toMatchObject({ instances: { up: 4, down: 4, suspect: 4 }, protected: true });
   harness.pass(1);
   expect(summary()).toMatchObject({ instances: { down: 8, suspect: 0 }, protected: false });
@@ -137,6 +142,7 @@ test("protection counts an instance only while it is down, whether a check or it
   const harness = passing(eight);
   for (let round = 0; round < 6; round += 1) {
     harness.ok({ ...report("a", "tcp", "silent"), voters: ["n1"] });
+    harness.pass(0);
     expect(status(harness)).toBe("down");
     harness.ok(report("a", "tcp", "passing"));
     harness.ok(register("leased", { ttlMs: 2_000 }));

@@ -136,12 +136,12 @@ test("the start and end of protection are in the history of the service, without
   const lines = harness.registry.history("default", "web", all);
   const ofService = lines.filter((event) => event.id === null);
   expect(ofService).toMatchObject([
-    { type: "suspect", reason: "mass-expiry protection started: too many leases ended at once" },
+    { type: "suspect", reason: "protection started: the list has held instances" },
   ]);
   const [held] = lines.filter((event) => event.type === "suspect" && event.id !== null);
   expect(held).toMatchObject({
     id: "i4",
-    reason: "overdue, kept by mass-expiry protection: 2 of 5 instances have expired lately",
+    reason: "held (protection): it leaves in 270 s unless it is heard",
     lastRenewal: 1_700_000_000_000 - 30_000,
   });
 });

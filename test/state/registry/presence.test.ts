@@ -150,7 +150,7 @@ test("the break of a connection changes nothing for an instance that protection 
   const before = harness.registry.revision;
   harness.ok(presence(harness, ["i4"], { change: "break", connection: 1 }));
   expect(harness.registry.revision).toBe(before);
-  expect(harness.pass(299_999).expired).toBe(0);
+  expect(harness.pass(59_999).expired).toBe(0);
   expect(harness.pass(1).expired).toBe(3);
 });
 

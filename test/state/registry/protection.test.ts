@@ -2,6 +2,8 @@ import { unpack } from "msgpackr";
 import { expect, test } from "vitest";
 import type { RegistryEvent } from "../../../src/state/machine/commands.ts";
 import type { ServiceSettings } from "../../../src/state/registry/model.ts";
+import { isSuspect } from "../../../src/state/registry/status.ts";
+import { versionBefore } from "../../../src/state/common/versions.ts";
 import { fieldsOf } from "../../../src/state/common/record-format.ts";
 import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
@@ -9,8 +11,8 @@ import { anEnvelope, Harness } from "../machine/harness.ts";
 const ids = (count: number, from = 0): string[] => Array.from({ length: count }, (_, i) => `i${from + i}`);
 
 /** A service "web" of that many instances, all registered at once with a TTL of 30 s. */
-function web(count: number, settings: Partial<ServiceSettings> = {}): Harness {
-  const harness = new Harness();
+function web(count: number, settings: Partial<ServiceSettings> = {}, version?: number): Harness {
+  const harness = new Harness(version);
   harness.ok({ kind: "setSettings", namespace: "default", service: "web", changes: settings });
   harness.entry(...ids(count).map((id) => anEnvelope(register(id))));
   return harness;
@@ -19,7 +21,7 @@ function web(count: number, settings: Partial<ServiceSettings> = {}): Harness {
 function inWords(event: RegistryEvent): string {
   switch (event.type) {
     case "put":
-      return `put ${event.instance.id}${event.instance.suspect ? " suspect" : ""}`;
+      return `put ${event.instance.id}${isSuspect(event.instance) ? " suspect" : ""}`;
     case "delete":
       return `delete ${event.id} ${event.reason}`;
     case "service":
@@ -86,11 +88,11 @@ test("a suspect instance recovers by renewing, and with the last of them protect
   expect(harness.registry.service("default", "web")).toMatchObject({ protected: false });
 });
 
-test("instances that protection keeps expire after its hold time, and then protection ends", () => {
+test("instances that protection keeps expire five minutes after their last renewal, and then protection ends", () => {
   const harness = web(5);
   harness.pass(30_000);
-  expect(harness.registry.nextDeadline()).toBe(330_000);
-  expect(harness.pass(299_999)).toMatchObject({ expired: 0, suspected: 0 });
+  expect(harness.find(aKey("i4")).held).toMatchObject({ cause: "protection", heardAt: 0, until: 300_000 });
+  expect(harness.pass(269_999)).toMatchObject({ expired: 0, suspected: 0 });
   expect(harness.pass(1)).toMatchObject({ expired: 3, suspected: 0 });
   expect(harness.events.map(inWords).at(-1)).toBe("not protected");
   expect(harness.ids()).toEqual([]);
@@ -132,16 +134,20 @@ test("a suspect instance that another session registers is no longer suspect", (
   const harness = web(5);
   harness.pass(30_000);
   harness.ok({ ...register("i2"), session: "s2" });
-  expect(harness.find(aKey("i2"))).toMatchObject({ suspect: false });
+  expect(harness.find(aKey("i2"))).toMatchObject({ suspect: false, held: null });
   expect(harness.registry.deadline(aKey("i2"))).toBe(60_000);
 });
 
-test("a window that opens without a visible change is recorded too", () => {
-  const harness = web(2, {
-    protectionMinInstances: 1,
-    protectionMaxExpiredPercent: 0,
-    protectionWindowMs: 1_000,
-  });
+test("before the leader decides, a window that opens without a visible change is recorded too", () => {
+  const harness = web(
+    2,
+    {
+      protectionMinInstances: 1,
+      protectionMaxExpiredPercent: 0,
+      protectionWindowMs: 1_000,
+    },
+    versionBefore("leaderDecides"),
+  );
   const attach = (id: string): unknown =>
     harness.ok({
       kind: "presence",

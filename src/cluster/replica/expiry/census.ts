@@ -1,168 +1,203 @@
 /**
- * Before anything expires, the leader looks at the whole fleet: have these providers died, or can most of the fleet not
- * reach Rollcall? Machines are counted, and not instances, because all instances of a machine die together.
+ * Compares a silent provider with the others of its service and of its namespace: which fell silent with it, and which
+ * were heard meanwhile? One census serves one look at the deadlines. All times are cluster times.
  */
 
 import { isCopy } from "../../../base/lib/link-marks.ts";
-import type { Provider } from "../../../state/machine/expiry-view.ts";
-import type { Wait } from "../../../state/registry/data/holds.ts";
-import { connectionSession } from "../../../state/registry/model.ts";
+import { joinNames } from "../../../base/lib/names.ts";
+import { permanentMark } from "../../../base/lib/reserved.ts";
+import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
+import { isStoppedAgent } from "../../../state/registry/agents.ts";
+import type { Silence } from "../../../state/registry/hearing.ts";
+import { isNode, type Instance } from "../../../state/registry/model.ts";
+import { addressOf } from "../../../state/registry/silence.ts";
+import type { LostTime } from "./lost-time.ts";
 
-/** A share among this many providers is within 5 points of the fleet's. */
-export const censusSize = 1_000;
-
-/** Fewer providers than this may well die together, as on a laptop. */
-const providersMin = 6;
+/** A share among this many providers is within 5 points of the namespace's. */
+const sampleSize = 1_000;
 
 /** Above a dead zone of three, and below a lost balancer of two. */
-const brokenShare = 0.45;
+const wideShare = 0.4;
 
-/** A provider with a longer TTL says nothing about the last minutes. */
-const ttlMsMax = 600_000;
+/** Silences that begin this close to each other have begun together. */
+const togetherMs = 3_000;
 
-/** A connected client sends something within this time. */
-const connectionWindowMs = 10_000;
+export interface ServiceCount {
+  /** Those that are silent, or have been since the provider fell silent. */
+  readonly interrupted: number;
+  readonly unbroken: number;
+  /** Since when any of the service has been heard; Infinity if none has. */
+  readonly firstHeardAt: number;
+}
 
-/** By how much the members' reports of one event differ: usually, and on busy machines. */
-const [reportMs, slowReportMs] = [400, 2_000];
+/** The machines of some providers. */
+export class Machines {
+  readonly silent = new Set<string>();
+  /** Those of `silent` that are back. */
+  readonly returned = new Set<string>();
+  readonly unbroken = new Set<string>();
+  /** The services of `silent`. Each agent counts as one. */
+  readonly services = new Set<string>();
 
-/** Half of the Node client's default linger. After a shorter outage, it is back in time without a hold. */
-export const lastingBreakMs = 2_000;
+  /** Whether the fault is probably on the way to Rollcall. One machine or one service fails by itself. */
+  get haveFallenSilent(): boolean {
+    const { silent, services, unbroken } = this;
+    return this.areWide(silent) && silent.size > 1 && (services.size > 1 || unbroken.size === 0);
+  }
+
+  addSilent(instance: Instance): void {
+    this.silent.add(instance.declared.host);
+    this.services.add(isNode(instance) ? instance.id : instance.service);
+  }
+
+  /** Whether `some` of them are too many for a few failures. */
+  areWide(some: ReadonlySet<string>): boolean {
+    return some.size > wideShare * (this.silent.size + this.unbroken.size);
+  }
+}
+
+export interface NamespaceCount {
+  readonly all: Machines;
+  /** A balancer's restart shows only here, because the other providers hardly notice it. */
+  readonly connected: Machines;
+  /** Since when any of the namespace has been heard; Infinity if none has. */
+  readonly firstHeardAt: number;
+}
 
 export class Census {
+  /** How many providers were looked at. */
+  work = 0;
+  readonly #view: ExpiryView;
+  readonly #lost: LostTime;
   readonly #now: number;
-  readonly #providers: readonly Provider[];
-  readonly #connected: readonly Provider[];
-  readonly #broken: readonly Provider[];
+  readonly #peers = new Map<string, readonly Provider[]>();
+  readonly #services = new Map<string, ServiceCount>();
+  readonly #namespaces = new Map<string, NamespaceCount>();
+  #newcomers: ReadonlyMap<string, readonly Provider[]> | null = null;
 
-  /** `now`: cluster time. */
-  constructor(sample: readonly Provider[], now: number) {
+  constructor(view: ExpiryView, lost: LostTime, now: number) {
+    this.#view = view;
+    this.#lost = lost;
     this.#now = now;
-    // One link renews the copies of many machines.
-    this.#providers = sample.filter(
-      ({ instance, wait }) => renews(wait) && !isCopy(instance.declared.metadata),
-    );
-    this.#broken = this.#providers.filter(({ wait }) => wait.kind === "connection");
-    this.#connected = this.#providers.filter(
-      (one) => one.isAttached || one.wait.kind === "connection" || isRenewedByMember(one),
-    );
   }
 
-  get haveConnectionsBroken(): boolean {
-    return this.#areBroken(brokenShare);
+  ofService(instance: Instance, silence: Silence): ServiceCount {
+    const name = joinNames(instance.namespace, instance.service);
+    return once(this.#services, `${name} ${keyOf(silence)}`, () => {
+      const count = { interrupted: 0, unbroken: 0, firstHeardAt: Infinity };
+      for (const peer of this.#peersOf(name, () => this.#view.siblings(instance).filter(speaksForItself))) {
+        const own = this.#silenceOf(peer, silence);
+        const isHeard = own === null ? wasHeard(peer, silence) : own.endedAt <= this.#now;
+        if (own !== null) count.interrupted += 1;
+        else if (isHeard) count.unbroken += 1;
+        if (isHeard) count.firstHeardAt = Math.min(count.firstHeardAt, heardSince(peer, silence));
+      }
+      return count;
+    });
   }
 
-  get haveConnectionsStayedBroken(): boolean {
-    const lasting = this.#broken.filter(({ wait }) => this.#now - wait.heardAt >= lastingBreakMs);
-    return areMostOf(lasting, this.#connected, brokenShare);
-  }
-
-  /** For how long after a break the reports of more breaks should be awaited. `instances`: the size of the fleet. */
-  breaksAwaitedMs(instances: number): number {
-    // More break than in everyday churn. Members need a while to report thousands, so each instance adds 1 ms.
-    const goOn =
-      this.#areBroken(0.02) && this.#broken.some(({ wait }) => this.#now - wait.heardAt < reportMs);
-    return Math.max(
-      goOn ? Math.min(Math.max(slowReportMs, instances), 5_000) : 0,
-      this.#hasMemberLostAll ? slowReportMs : 0,
-    );
-  }
-
-  /** Deaths spread over all members. This is how a lost balancer looks while only the quickest member has reported. */
-  get #hasMemberLostAll(): boolean {
-    const byMember = Map.groupBy(this.#connected.filter(isRenewedByMember), ({ wait }) => wait.member);
-    if (byMember.size < 2 || this.#connected.length < providersMin) return false;
-    return byMember
-      .values()
-      .some((all) => machinesOf(all) >= 4 && all.every(({ wait }) => wait.kind === "connection"));
-  }
-
-  #areBroken(share: number): boolean {
-    return areMostOf(this.#broken, this.#connected, share);
+  ofNamespace(namespace: string, silence: Silence): NamespaceCount {
+    return once(this.#namespaces, `${namespace} ${keyOf(silence)}`, () => {
+      const count = { all: new Machines(), connected: new Machines(), firstHeardAt: Infinity };
+      const sample = (): Provider[] => this.#view.sample(namespace, sampleSize).filter(speaksForItsMachine);
+      const peers = this.#peersOf(namespace, sample).map(
+        (peer) => [peer, this.#silenceOf(peer, silence)] as const,
+      );
+      for (const [peer, own] of peers)
+        if (own === null ? wasHeard(peer, silence) : own.endedAt <= this.#now)
+          count.firstHeardAt = Math.min(count.firstHeardAt, heardSince(peer, silence));
+      for (const [peer, own] of peers) {
+        const { declared } = peer.instance;
+        const isUnbroken = own === null && wasHeard(peer, silence) && peer.heardSince <= silence.missedAt;
+        const isSilent =
+          own !== null &&
+          (peer.hasRenewed || peer.isConnection) &&
+          this.#lost.failureBehind(own) === undefined &&
+          (areTogether(own, silence) || count.firstHeardAt === Infinity);
+        for (const machines of peer.isConnection ? [count.all, count.connected] : [count.all]) {
+          if (isUnbroken) machines.unbroken.add(declared.host);
+          if (!isSilent) continue;
+          machines.addSilent(peer.instance);
+          if (own.endedAt <= this.#now) machines.returned.add(declared.host);
+        }
+      }
+      return count;
+    });
   }
 
   /**
-   * The shortest TTL ends before most other providers are late. So this looks at the window of time in which the newest
-   * overdue provider was certainly missed, and compares how many others were heard in it with how many should have been.
-   * `next`: what would expire now, which the sample may lack.
+   * Whether another program runs at the provider's address now. A process that returns under new ids replaces only its
+   * instances of the same service, so that its other services stay until they return too.
+   *
+   * `earliest`: the last sign of life of the provider that has been silent for longest.
    */
-  isFleetSilent(next: Wait | null): boolean {
-    const all = this.#providers;
-    const silentMs = ({ heardAt }: Wait): number => this.#now - heardAt;
-    const isLate = ({ wait }: Provider): boolean =>
-      wait.kind === "connection" || silentMs(wait) > lateAfterMs(wait);
-    const late = all.filter(isLate);
-    // One machine with a very short TTL would give a window in which few renewals arrive anyway.
-    const byPace = late.toSorted((left, right) => lateAfterMs(left.wait) - lateAfterMs(right.wait));
-    const second = byPace.find((one) => hostOf(one) !== hostOf(byPace[0]!));
-    if (all.length < providersMin || second === undefined) return false;
-    const areBreaksExplained = this.haveConnectionsBroken;
+  isAddressTaken({ instance }: Provider, silence: Silence, earliest: number): boolean {
+    if (instance.declared.port === 0) return false;
+    const address = addressOf(instance.declared);
+    this.#newcomers ??= Map.groupBy(this.#view.registeredSince(earliest), (one) =>
+      addressOf(one.instance.declared),
+    );
+    return (this.#newcomers.get(address) ?? []).some((other) => {
+      const { namespace, service, incarnation } = other.instance;
+      if (incarnation <= instance.incarnation || other.heardSince < silence.heardAt) return false;
+      if (other.heardAt <= silence.missedAt) return false;
+      if (namespace === instance.namespace && service === instance.service) return true;
+      const wasThere = (one: Provider): boolean =>
+        one.instance.incarnation < incarnation && addressOf(one.instance.declared) === address;
+      return other.lastSilence === null && !this.#view.siblings(other.instance).some(wasThere);
+    });
+  }
 
-    const missedMs = (wait: Wait): number =>
-      wait.kind === "connection" ? connectionWindowMs : silentMs(wait) - lateAfterMs(wait);
-    const [newest] = [...late.map(({ wait }) => wait), ...(next !== null && renews(next) ? [next] : [])]
-      .filter((wait) => wait.dueAt <= this.#now && lateAfterMs(wait) >= lateAfterMs(second.wait))
-      .filter(({ kind }) => kind !== "connection" || !areBreaksExplained)
-      .sort((left, right) => missedMs(left) - missedMs(right));
-    if (newest === undefined) return false;
-    const windowMs = missedMs(newest);
-    const isHeard = (one: Provider): boolean => !isLate(one) && silentMs(one.wait) <= windowMs;
-    const [heard, unheard] = [all.filter(isHeard), all.filter((one) => !isHeard(one))];
-    if (unheard.length < providersMin || !spanServices(unheard)) return false;
+  #peersOf(name: string, find: () => readonly Provider[]): readonly Provider[] {
+    const peers = once(this.#peers, name, find);
+    this.work += peers.length;
+    return peers;
+  }
 
-    // Providers with long TTLs may all renew in step, outside the window. So those that renew as often must agree.
-    const machines = machineCounter(all);
-    const isAlike = ({ wait }: Provider): boolean => lateAfterMs(wait) <= lateAfterMs(newest);
-    if (machines(late.filter(isAlike)) <= machines(heard.filter(isAlike))) return false;
+  /** The peer's present silence, or else one that it has had since `other` began. */
+  #silenceOf({ silence, lastSilence }: Provider, other: Silence): Silence | null {
+    if (silence !== null && this.#counts(silence)) return silence;
+    return lastSilence !== null && lastSilence.endedAt >= other.heardAt && this.#counts(lastSilence)
+      ? lastSilence
+      : null;
+  }
 
-    const inTime = all.filter((one) => !isLate(one));
-    const expected = inTime.reduce((sum, { wait }) => sum + Math.min(1, windowMs / lateAfterMs(wait)), 0);
-    // Two are added to both, because a few missing renewals prove nothing.
-    const reachableShare = Math.min(1, (heard.length + 2) / (expected + 2));
-    return reachableShare * machines(inTime) < machines(all) / 2;
+  /** Everybody is late while the cluster is slow. */
+  #counts({ heardAt, missedAt, endedAt, isClosed }: Silence): boolean {
+    const end = Math.min(endedAt, this.#now);
+    return isClosed || missedAt + this.#lost.between(heardAt, end) <= end;
   }
 }
 
-function isRenewedByMember({ instance }: Provider): boolean {
-  return instance.session?.startsWith(connectionSession) === true;
+/** A member would have reported the end of a connection. */
+function wasHeard({ heardAt, isConnection }: Provider, { missedAt, isClosed }: Silence): boolean {
+  return heardAt > missedAt || (isClosed && isConnection);
 }
 
-function renews({ kind, ttlMs }: Wait): boolean {
-  return (kind === "lease" || kind === "heartbeat" || kind === "connection") && ttlMs <= ttlMsMax;
+function heardSince(peer: Provider, { heardAt }: Silence): number {
+  return Math.max(peer.heardSince, heardAt);
 }
 
-/** Clients renew a lease after a third of its TTL, and a TTL check after up to two thirds. */
-function lateAfterMs({ kind, ttlMs }: Wait): number {
-  return ttlMs * (kind === "heartbeat" ? 0.75 : 0.5);
+function areTogether(left: Silence, right: Silence): boolean {
+  return left.heardAt <= right.missedAt + togetherMs && right.heardAt <= left.missedAt + togetherMs;
 }
 
-type Counted = Pick<Provider, "instance">;
-
-/** Whether `some` are too many to have died together. `share`: of the machines of `all`. */
-export function areMostOf(some: readonly Counted[], all: readonly Counted[], share = 0.5): boolean {
-  if (some.length < providersMin || machinesOf(some) < 2 || !spanServices(some)) return false;
-  // The margin is for rounding errors.
-  return machineCounter(all)(some) > share * machinesOf(all) + 1e-9;
+/** The members renew a permanent instance, and an agent that was stopped is expected to be silent. */
+function speaksForItself({ instance }: Provider): boolean {
+  return !isStoppedAgent(instance) && !instance.declared.metadata.some(([key]) => key === permanentMark[0]);
 }
 
-function hostOf({ instance }: Counted): string {
-  return instance.declared.host;
+/** One link renews the copies of many machines. */
+function speaksForItsMachine(provider: Provider): boolean {
+  return speaksForItself(provider) && !isCopy(provider.instance.declared.metadata);
 }
 
-function machinesOf(providers: readonly Counted[]): number {
-  return new Set(providers.map(hostOf)).size;
+/** Providers that fell silent within the same second share a count. */
+function keyOf({ heardAt, missedAt, isClosed }: Silence): string {
+  return `${Math.floor(heardAt / 1_000)} ${Math.floor(missedAt / 1_000)} ${isClosed}`;
 }
 
-/** Each machine counts as one, shared among its providers in `all`. */
-function machineCounter(all: readonly Counted[]): (some: readonly Counted[]) => number {
-  const byHost = Map.groupBy(all, hostOf);
-  return (some) => some.reduce((sum, one) => sum + 1 / byHost.get(hostOf(one))!.length, 0);
-}
-
-/** A single service fails by itself, for example with a bad release. Its own protection covers that. */
-function spanServices([first, ...others]: readonly Counted[]): boolean {
-  return others.some(
-    ({ instance }) =>
-      instance.service !== first!.instance.service || instance.namespace !== first!.instance.namespace,
-  );
+export function once<Value>(known: Map<string, Value>, key: string, find: () => Value): Value {
+  if (!known.has(key)) known.set(key, find());
+  return known.get(key)!;
 }

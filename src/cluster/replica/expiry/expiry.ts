@@ -1,42 +1,48 @@
 /**
- * On the leader: proposes an `expire` entry when the cluster clock has passed a deadline. Any trouble that it has seen
- * goes into the log first, and holds what it explains.
+ * On the leader: applies the rule for holds when the cluster clock has passed a deadline, and proposes its decisions as
+ * `expire` entries. Any trouble that it has seen goes into the log too, for the next leader.
  *
- * The registry decides what has expired when it applies the entry. So an entry that is proposed too early,
- * twice, or by a deposed leader removes nothing before its deadline.
+ * A decision names the deadline that the leader saw. So an entry that is proposed late, twice, or by a deposed leader
+ * removes nothing that was renewed.
  */
 
 import { isInForce } from "../../../state/common/versions.ts";
-import type { Command } from "../../../state/machine/commands.ts";
-import type { Trouble } from "../../../state/registry/commands.ts";
-import { holdLimits, latestEndOf } from "../../../state/registry/data/holds.ts";
+import type { Command, End, Mark } from "../../../state/machine/commands.ts";
+import { isSameTrouble, withSpan, type TroubleSpan } from "../../../state/registry/data/holds.ts";
+import { registryLimits } from "../../../state/registry/limits.ts";
 import type { Applier } from "../driver/applier.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import { LeaderProposal } from "../writes/leader-proposal.ts";
 import type { Proposals } from "../writes/proposals.ts";
-import { Census, censusSize, lastingBreakMs } from "./census.ts";
 import type { OwnTrouble } from "./own-trouble.ts";
-import { hasBreak, withPendingBreaks } from "./pending-breaks.ts";
+import { RecentBreaks } from "./recent-breaks.ts";
+import { look, type Look } from "./rule.ts";
 
 /** How often lasting trouble is written to the log. */
 const noteEveryMs = 1_000;
 
-const countBreaksEveryMs = 500;
+/** The pause between two looks while something is held. A look takes up to 1 ms for 1,000 providers. */
+const pause = { msMin: 100, msMax: 2_000, providersPerMs: 200 };
+
+/** Each mark is an event for the subscribers, so a silent fleet gets its marks over several looks. */
+const marksPerLook = 4 * registryLimits.expiriesPerEntry;
 
 export class Expiry {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   readonly #applier: Applier;
-  readonly #proposals: Proposals;
   readonly #ownTrouble: OwnTrouble;
   readonly #proposal: LeaderProposal;
-  /** Trouble that the applied state may not know yet, and the cluster time at which it was last seen. */
-  readonly #seen = new Map<string, Trouble & { readonly at: number }>();
+  readonly #breaks = new RecentBreaks();
+  /** Trouble that the applied state does not have yet. */
+  #unnoted: readonly TroubleSpan[] = [];
+  /** The decisions of the last look that have not been proposed yet. */
+  #ends: End[] = [];
+  #marks: Mark[] = [];
+  #nextTickMs = 0;
   #nextLookMs = 0;
-  #nextSearchMs = 0;
-  #nextCountMs = 0;
-  #lastBreakMs = -Infinity;
+  #nextNoteMs = 0;
 
   constructor(
     options: ReplicaOptions,
@@ -48,12 +54,10 @@ export class Expiry {
     this.#options = options;
     this.#driver = driver;
     this.#applier = applier;
-    this.#proposals = proposals;
     this.#ownTrouble = ownTrouble;
     this.#proposal = new LeaderProposal(options.ports.clock, driver, proposals);
-    proposals.onWrites = (batch) => {
-      if (hasBreak(batch)) this.#lastBreakMs = options.ports.clock.monotonicMs();
-    };
+    const now = (): number => driver.core.clusterTime(options.ports.clock.monotonicMs());
+    proposals.onWrites = (batch) => this.#breaks.note(batch, applier.registry, now);
   }
 
   /**
@@ -65,19 +69,21 @@ export class Expiry {
     const { core, isLeader } = this.#driver;
     const { registry, base } = this.#applier;
     const nowMs = ports.clock.monotonicMs();
-    // A new leader knows the deadlines only when it has applied the whole log.
-    if (base.last.term !== core.term) return;
-    if (nowMs >= this.#nextLookMs) {
-      this.#nextLookMs = nowMs + settings.raft.tickMs;
-      for (const trouble of this.#ownTrouble.look(nowMs)) this.#see(trouble, core.clusterTime(nowMs));
-      if (!isLeader || !this.#mayHold) this.#seen.clear();
-      else this.#countBreaks(core.clusterTime(nowMs), nowMs);
+    if (nowMs >= this.#nextTickMs) {
+      this.#nextTickMs = nowMs + settings.raft.tickMs;
+      const seen = this.#ownTrouble.look(nowMs);
+      this.#unnoted =
+        isLeader && this.#mayHold ? this.#withoutNoted(seen.reduce(withSpan, this.#unnoted)) : [];
+      this.#breaks.forgetOld(isLeader ? core.clusterTime(nowMs) : Infinity);
+      if (!isLeader) [this.#ends, this.#marks] = [[], []];
     }
-    if (!this.#proposal.isPossible) return;
+    // A new leader knows the deadlines only when it has applied the whole log.
+    if (base.last.term !== core.term || !this.#proposal.isPossible) return;
     const now = core.clusterTime(nowMs);
-    const mustExpire = this.#mustExpire(now, nowMs);
-    const commands = this.#troubleToNote(now, mustExpire);
-    if (mustExpire) commands.push({ kind: "expire" });
+    const expire = isInForce("leaderDecides", registry)
+      ? this.#decide(now, nowMs)
+      : this.#asVersion9(now, nowMs);
+    const commands = [...this.#notes(nowMs, expire !== null), ...(expire === null ? [] : [expire])];
     if (commands.length === 0) return;
     const by = { member: self.id, at: ports.clock.wallMs(), idempotencyKey: null, by: null };
     const envelopes = commands.map((command) => ({ command, ...by }));
@@ -90,55 +96,63 @@ export class Expiry {
     return isInForce("holds", registry) && registry.hasLeases && registry.expiry.mayHold;
   }
 
-  /** Counts broken connections early. At their deadline most providers may be back, and the rest would look dead. */
-  #countBreaks(now: number, nowMs: number): void {
-    if (nowMs < this.#nextCountMs || nowMs - this.#lastBreakMs > 2 * lastingBreakMs) return;
-    this.#nextCountMs = nowMs + countBreaksEveryMs;
-    const census = new Census(this.#applier.registry.expiry.providers(censusSize), now);
-    if (census.haveConnectionsStayedBroken) this.#see({ cause: "connections", member: null }, now);
+  #decide(now: number, nowMs: number): Command | null {
+    if (this.#ends.length + this.#marks.length === 0) {
+      const found = this.#look(now, nowMs);
+      if (found !== null) [this.#ends, this.#marks] = [[...found.ends], found.marks.slice(0, marksPerLook)];
+    }
+    const ends = this.#ends.splice(0, registryLimits.expiriesPerEntry);
+    const marks = this.#marks.splice(0, registryLimits.expiriesPerEntry - ends.length);
+    const hasWork = ends.length + marks.length > 0 || this.#applier.registry.expiry.hasBacklog;
+    return hasWork ? { kind: "expire", decisions: { ends, marks } } : null;
   }
 
-  #mustExpire(now: number, nowMs: number): boolean {
+  /** Null if nothing is due, or the last look was too recent. */
+  #look(now: number, nowMs: number): Look | null {
     const { registry } = this.#applier;
-    if ((registry.nextDeadline() ?? Infinity) > now || nowMs < this.#nextSearchMs) return false;
-    if (!this.#mayHold) return true;
-    const { expiry, instanceCount } = registry;
-    const next = expiry.next(now);
-    const wait = next?.wait ?? null;
-    const providers = withPendingBreaks(expiry.providers(censusSize), this.#proposals.commands(), now);
-    const census = new Census(providers, now);
-    if (census.haveConnectionsBroken) this.#see({ cause: "connections", member: null }, now);
-    if (census.isFleetSilent(wait)) this.#see({ cause: "silence", member: null }, now);
-
-    if (wait?.kind === "connection" && now - wait.heardAt < census.breaksAwaitedMs(instanceCount)) {
-      this.#nextSearchMs = nowMs + this.#options.settings.raft.tickMs / 2;
-      return false;
-    }
-    if (next !== null || expiry.hasBacklog) return true;
-    // The search takes time for each held instance.
-    this.#nextSearchMs = nowMs + Math.min(Math.max(100, instanceCount / 50), 2_000);
-    return false;
+    const { expiry } = registry;
+    if (nowMs < this.#nextLookMs || ((registry.nextDeadline() ?? Infinity) > now && !expiry.hasMarks))
+      return null;
+    const found = look(expiry, now, this.#unnoted.reduce(withSpan, expiry.troubles), this.#breaks);
+    const leastMs = found.keepsAny || found.ends.length === 0 ? pause.msMin : 0;
+    this.#nextLookMs = nowMs + Math.min(Math.max(leastMs, found.work / pause.providersPerMs), pause.msMax);
+    return found;
   }
 
-  #see(trouble: Trouble, at: number): void {
-    this.#seen.set(`${trouble.cause} ${trouble.member}`, { ...trouble, at });
+  /** During an upgrade the state machine still decides, and needs a note of each trouble for that. */
+  #asVersion9(now: number, nowMs: number): Command | null {
+    const { registry } = this.#applier;
+    if (!this.#mayHold) return (registry.nextDeadline() ?? Infinity) <= now ? { kind: "expire" } : null;
+    const found = this.#look(now, nowMs);
+    if (found === null || found.isAwaiting) return null;
+    for (const cause of new Set(found.holds.map((hold) => hold.cause)))
+      if (cause === "silence" || cause === "connections" || cause === "probes")
+        this.#unnoted = withSpan(this.#unnoted, {
+          cause,
+          member: null,
+          namespace: null,
+          since: now,
+          lastAt: now,
+        });
+    return registry.expiry.isAnythingExpiring(now) || registry.expiry.hasBacklog ? { kind: "expire" } : null;
   }
 
-  #troubleToNote(now: number, isUrgent: boolean): Command[] {
-    const commands: Command[] = [];
-    let isDue = isUrgent;
-    for (const [key, { at, ...trouble }] of this.#seen) {
-      const hold = this.#applier.registry.expiry.holdFor(trouble);
-      if (hold !== undefined && hold.lastAt >= at) {
-        this.#seen.delete(key);
-        continue;
-      }
-      commands.push({ kind: "noteTrouble", ...trouble });
-      // A hold that is over is only kept from beginning again.
-      isDue ||=
-        hold === undefined ||
-        now - hold.lastAt >= (now < latestEndOf(hold) ? noteEveryMs : holdLimits.calmMs / 4);
-    }
-    return isDue ? commands : [];
+  #withoutNoted(spans: readonly TroubleSpan[]): readonly TroubleSpan[] {
+    const { troubles } = this.#applier.registry.expiry;
+    return spans.filter(
+      (span) => !troubles.some((one) => isSameTrouble(one, span) && one.lastAt >= span.lastAt),
+    );
+  }
+
+  #notes(nowMs: number, hasEntry: boolean): readonly Command[] {
+    if (this.#unnoted.length === 0 || (nowMs < this.#nextNoteMs && !hasEntry)) return [];
+    this.#nextNoteMs = nowMs + noteEveryMs;
+    const hasSpans = isInForce("leaderDecides", this.#applier.registry);
+    return this.#unnoted.map(({ cause, member, ...span }) => ({
+      kind: "noteTrouble",
+      cause,
+      member,
+      ...(hasSpans && { span }),
+    }));
   }
 }

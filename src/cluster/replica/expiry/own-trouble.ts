@@ -1,17 +1,18 @@
 /** Notices when Rollcall itself could not take renewals: it had no leader, it was slow, or one member failed. */
 
-import type { Trouble } from "../../../state/registry/commands.ts";
+import type { TroubleSpan } from "../../../state/registry/data/holds.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Applier } from "../driver/applier.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { Health } from "../leadership/health.ts";
 import type { Writes } from "../writes/writes.ts";
-
-/** An election takes less. Meanwhile renewals wait, and none is lost. */
-const outageMs = 3_000;
+import { longTroubleMs } from "./lost-time.ts";
 
 /** Half of the time after which Nacos clients, the least patient, give up a request. */
 const slowMs = 1_500;
+
+/** After a pause of this member, the others' reports are out of date for this long. */
+const reportsRenewedMs = 1_500;
 
 export class OwnTrouble {
   readonly #driver: RaftDriver;
@@ -21,6 +22,10 @@ export class OwnTrouble {
   /** When this member last had a leader that commits. */
   #ledAtMs = -Infinity;
   #ledInTerm = -1;
+  /** The same in cluster time. */
+  #ledAt = 0;
+  #lookedAtMs = -Infinity;
+  #resumedAtMs = -Infinity;
   #members: readonly NodeId[] = [];
 
   constructor(driver: RaftDriver, applier: Applier, health: Health, writes: Writes) {
@@ -31,23 +36,34 @@ export class OwnTrouble {
   }
 
   /** To be called often, on every member. Only a leader finds anything. */
-  look(nowMs: number): readonly Trouble[] {
+  look(nowMs: number): readonly TroubleSpan[] {
     const { core, isLeader } = this.#driver;
+    if (nowMs - this.#lookedAtMs > slowMs) this.#resumedAtMs = nowMs;
+    this.#lookedAtMs = nowMs;
     if (core.leader === null || this.#applier.base.last.term !== core.term) return [];
+    const now = core.clusterTime(nowMs);
     const [gapMs, isNewTerm] = [nowMs - this.#ledAtMs, core.term !== this.#ledInTerm];
-    [this.#ledAtMs, this.#ledInTerm] = [nowMs, core.term];
-    const before = this.#members;
+    const before = { at: isNewTerm ? now : Math.min(now, this.#ledAt), members: this.#members };
+    [this.#ledAtMs, this.#ledAt, this.#ledInTerm] = [nowMs, now, core.term];
     this.#members = core.membership.members.map(({ id }) => id);
     if (!isLeader) return [];
 
-    const failing = this.#health.troubledMembers;
-    const removed = before.filter((id) => !this.#members.includes(id));
-    const found = [...failing, ...removed].map((member): Trouble => ({ cause: "member", member }));
-    if (isNewTerm && gapMs > outageMs) found.push({ cause: "outage", member: null });
-    const delayMs = Math.max(isNewTerm ? 0 : gapMs, this.#commitDelayMs(nowMs), this.#writes.waitMs);
+    const seen = (cause: TroubleSpan["cause"], member: NodeId | null, since: number): TroubleSpan => ({
+      cause,
+      member,
+      namespace: null,
+      since: Math.max(0, Math.floor(since)),
+      lastAt: now,
+    });
+    const failing = nowMs - this.#resumedAtMs < reportsRenewedMs ? [] : this.#health.troubledMembers;
     const { voters } = core.membership;
-    if (delayMs > slowMs || failing.filter((id) => voters.includes(id)).length > voters.length / 2)
-      found.push({ cause: "slow", member: null });
+    const areMostFailing = failing.filter((id) => voters.includes(id)).length > voters.length / 2;
+    const removed = before.members.filter((id) => !this.#members.includes(id));
+    const found = [...(areMostFailing ? [] : failing), ...removed].map((id) => seen("member", id, before.at));
+    if (gapMs > longTroubleMs) found.push(seen("outage", null, now));
+    const delayMs = Math.max(this.#commitDelayMs(nowMs), this.#writes.waitMs);
+    if (delayMs > slowMs) found.push(seen("slow", null, Math.min(before.at, now - delayMs)));
+    else if (areMostFailing || (!isNewTerm && gapMs > slowMs)) found.push(seen("slow", null, before.at));
     return found;
   }
 

@@ -10,7 +10,7 @@
 import { Bag, type InBag } from "../../../base/lib/bag.ts";
 import type { RejectReason } from "../../raft/io.ts";
 import type { EntryId, Index } from "../../raft/types.ts";
-import type { Command, CommandBatch, CommandResult } from "../../../state/machine/commands.ts";
+import type { CommandBatch, CommandResult } from "../../../state/machine/commands.ts";
 
 export type ProposalOutcome =
   | { readonly kind: "committed"; readonly entry: EntryId; readonly results: readonly CommandResult[] }
@@ -42,11 +42,6 @@ export class Proposals {
 
   get size(): number {
     return this.#open.size;
-  }
-
-  /** The writes that are in the log and not yet applied, in any order. */
-  *commands(): Generator<Command, undefined> {
-    for (const { batch } of this.#open) for (const { command } of batch?.envelopes ?? []) yield command;
   }
 
   /** Registers a proposal and returns the context to give to the core with it. */

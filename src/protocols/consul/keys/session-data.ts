@@ -5,7 +5,7 @@ import { aliveCheckId } from "../../../base/lib/reserved.ts";
 import { checksOf } from "../../../serving/legacy/any-version.ts";
 import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
 import { hasLivingAgent } from "../../../state/registry/agents.ts";
-import { isNode, nodesPlace, type Instance } from "../../../state/registry/model.ts";
+import { isNode, nodesPlace, ownHold, type Instance } from "../../../state/registry/model.ts";
 import type { Caller, ServingCore } from "../../../serving/contract.ts";
 import { serviceResource } from "../../../serving/rights.ts";
 import { Directory } from "../directory.ts";
@@ -44,26 +44,33 @@ export function holderOf(instance: Instance): string {
   return isNode(instance) ? "" : factsOf(instance).id;
 }
 
-/** Consul's words for the first check of the session that is missing or critical; null if there is none. */
+/**
+ * Consul's words for the first check of the session that is missing or critical; null if there is none. A held check
+ * counts as critical once its locks must pass on.
+ */
 export function failingCheck(caller: Caller, session: SessionData): string | null {
   const { node, namespace, hasAgent, nodeChecks = [aliveCheckId], serviceChecks = [] } = session;
-  if (hasAgent && nodeChecks.includes(aliveCheckId) && !hasLivingAgent(nodeRecord({ caller }, node)))
+  const now = caller.member.clusterNow();
+  const mustPassOn = (owner: Instance): boolean => (ownHold(owner)?.locksUntil ?? Infinity) <= now;
+  const agent = hasAgent && nodeChecks.includes(aliveCheckId) ? nodeRecord({ caller }, node) : undefined;
+  if (agent !== undefined && (!hasLivingAgent(agent) || mustPassOn(agent!)))
     return `Check '${aliveCheckId}' is in critical state`;
   if (namespace === undefined) return null;
   const directory = caller.core.shared(Directory);
   for (const id of [...nodeChecks, ...serviceChecks]) {
     if (id === aliveCheckId) continue;
     const [, holder] = session.holders?.find(([check]) => check === id) ?? [];
-    const results = [
+    const owners = [
       ...directory.find("check", nodesPlace.namespace, node, id),
       ...directory
         .find("check", namespace, node, id)
         .filter((one) => caller.rights.sees(serviceResource(one))),
-    ]
-      .filter((one) => holder === undefined || holder === holderOf(one))
-      .flatMap((owner) => checksOf(owner).filter(({ definition }) => definition.id === id));
+    ].filter((one) => holder === undefined || holder === holderOf(one));
+    const results = owners.flatMap((owner) =>
+      checksOf(owner).filter(({ definition }) => definition.id === id),
+    );
     if (results.length === 0) return `Missing check '${id}' registration`;
-    if (results.some(({ result }) => result.status === "critical"))
+    if (results.some(({ result }) => result.status === "critical") || owners.some(mustPassOn))
       return `Check '${id}' is in critical state`;
   }
   return null;
@@ -81,7 +88,7 @@ async function renewSessionsOfAgents(own: Caller): Promise<boolean> {
 const lookEveryMs = 500;
 const [renewEveryMs, renewAgainMs] = [3_600_000, 60_000];
 
-/** The leader looks at the sessions only after a check has failed. */
+/** The leader looks at the sessions only after a check has failed, or while instances are held. */
 export function endFailedSessions(core: ServingCore): void {
   let seenFailures = -1;
   let renewAt = 0;
@@ -90,7 +97,7 @@ export function endFailedSessions(core: ServingCore): void {
     if (now >= renewAt) renewAt = now + ((await renewSessionsOfAgents(own)) ? renewEveryMs : renewAgainMs);
     await core.shared(Directory).catchUp();
     const { failures } = core.shared(Directory);
-    if (failures === seenFailures) return;
+    if (failures === seenFailures && !own.view.expiry.hasMarks) return;
     const failed = own.view
       .leases(keyRoots.consul)
       .filter((lease) => failingCheck(own, sessionDataOf(lease)) !== null);

@@ -7,9 +7,10 @@ import { authorInWords } from "../../../base/lib/person.ts";
 import { failure, type Failure } from "../../common/failure.ts";
 import type { Sender } from "../../common/shared-state.ts";
 import type { DeleteReason, Previous, ServiceEvent } from "../commands.ts";
-import { isNode, nodeOf, type Instance, type InstanceKey } from "../model.ts";
+import { isNode, nodeOf, ownHold, type Held, type Instance, type InstanceKey } from "../model.ts";
+import { noteDeparture } from "../hearing.ts";
 import { HistoryLine } from "../data/history.ts";
-import { inheritedFrom, oldestOf } from "../data/nodes.ts";
+import { heldWith, inheritedFrom, oldestOf } from "../data/nodes.ts";
 import { RetainedOverride } from "../data/retained-overrides.ts";
 import { keyText, type Registration } from "../data/registration.ts";
 import type { Service } from "../data/service.ts";
@@ -73,6 +74,7 @@ function makeInstance(
     lapsed: fields.lapsed,
     drain: fields.drain,
     inherited: node === null ? null : inheritedFrom(node.instance, { ...fields, incarnation }),
+    held: ownHold(fields) ?? (node === null ? null : heldWith(node.instance, { ...fields, incarnation })),
   };
 }
 
@@ -86,29 +88,46 @@ export function applyNodeStatus(context: Context, node: string): void {
   const { byNode, backlog } = context.state;
   const record = context.state.nodeRecord(node)?.instance ?? null;
   const reasonFor = (instance: Instance): string | undefined => inheritedFrom(record, instance)?.reason;
+  const hasOtherStatus = (instance: Instance): boolean => instance.inherited?.reason !== reasonFor(instance);
+  const hasOtherHold = (instance: Instance): boolean =>
+    ownHold(instance) === null && instance.held?.until !== heldWith(record, instance)?.until;
   const outdated = byNode
     .on(node)
-    .filter(({ instance }) => instance.inherited?.reason !== reasonFor(instance));
+    .filter(({ instance }) => hasOtherStatus(instance) || hasOtherHold(instance));
   const next = oldestOf(outdated, backlog.remaining);
   backlog.remaining -= next.length;
   backlog.note({ node }, next.length < outdated.length);
   for (const registration of next) {
-    const reason = reasonFor(registration.instance) ?? `its node ${node} is up`;
-    changeInstance(context, registration, {}, { type: "status", reason });
+    const { instance } = registration;
+    const held = hasOtherStatus(instance) ? null : heldWith(record, instance);
+    const reason = reasonFor(instance) ?? `its node ${node} is up`;
+    const note: Note = held === null ? { type: "status", reason } : heldNote(held, context.state.now);
+    changeInstance(context, registration, {}, note);
   }
 }
 
-/** The protection of a service also begins and ends with the checks that it holds. */
-function announceProtection(context: Context, service: Service, wasProtected: boolean): void {
-  if (service.isProtected === wasProtected) return;
-  const started = {
-    type: "suspect",
-    reason: "mass-expiry protection started: too many checks are silent",
-  } as const;
-  changeService(context, service, wasProtected ? protectionEnded : started);
+export function heldNote({ cause, member, heardAt, until, isOfNode }: Held, now: number): Note {
+  const why = member === null ? cause : `${cause} ${member}`;
+  const seconds = Math.ceil(Math.max(0, until - now) / 1_000);
+  const reason = `held${isOfNode ? " with its node" : ""} (${why}): it leaves in ${seconds} s unless it is heard`;
+  return { type: "suspect", reason, lastRenewal: heardAt };
 }
 
-const protectionEnded: Note = { type: "recovered", reason: "mass-expiry protection ended" };
+/** A service is protected while any of its instances is held. */
+function announceProtection(context: Context, service: Service, wasProtected: boolean): void {
+  if (service.isProtected === wasProtected) return;
+  const reason = isInForce("leaderDecides", context.state.counters)
+    ? "protection started: the list has held instances"
+    : "mass-expiry protection started: too many checks are silent";
+  changeService(context, service, wasProtected ? protectionEnded(context) : { type: "suspect", reason });
+}
+
+function protectionEnded({ state }: Context): Note {
+  const reason = isInForce("leaderDecides", state.counters)
+    ? "protection ended: no instance is held"
+    : "mass-expiry protection ended";
+  return { type: "recovered", reason };
+}
 
 /** Makes the instance of a new registration. The caller adds the registration, and then announces it. */
 export function firstInstance(state: RegistryState, fields: InstanceFields): Instance {
@@ -172,6 +191,7 @@ export function removeInstance(
   const { instance } = registration;
   const service = state.catalog.serviceOf(instance);
   const revision = state.nextRevision();
+  noteDeparture(state, registration);
   registration.change?.leaveInstance(state.changed);
   state.leases.release(registration);
   state.overrideEnds.delete(registration.slot);
@@ -215,7 +235,7 @@ export function restartMaintenance(state: RegistryState, node: Registration | nu
 export function endProtectionOfOne(context: Context, service: Service): void {
   service.protectedCount -= 1;
   if (service.isProtected) return;
-  changeService(context, service, protectionEnded);
+  changeService(context, service, protectionEnded(context));
 }
 
 /** Announces a change of the service itself. */

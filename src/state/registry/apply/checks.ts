@@ -2,8 +2,8 @@
  * The results of checks: reports from members and from instances, and what time does to them.
  *
  * Each check has one deadline. A critical check removes its instance then, a check that protection holds becomes
- * critical, and any other TTL check has become silent. Any other probe has a deadline only while a hold keeps it: the
- * time at which its silence was confirmed.
+ * critical, and any other TTL check has become silent. Any other probe has a deadline only until the leader has judged
+ * its silence: the time at which that was confirmed.
  */
 
 import { shorten } from "../../../base/lib/characters.ts";
@@ -26,13 +26,16 @@ import {
 import type { RegistryResult, ReportChecks } from "../commands.ts";
 import { isSame } from "../declaration.ts";
 import { registryLimits } from "../limits.ts";
-import { statusOf, plainHealth, type Declaration, type Instance } from "../model.ts";
-import { areFewDown, mayExpire, protectionEnd } from "../data/protection.ts";
+import { ownHold, statusOf, plainHealth, type Declaration, type Instance } from "../model.ts";
+import { countExpiry } from "../data/expiry-window.ts";
+import { noteSignOfLife } from "../hearing.ts";
+import { areFewDown, protectedUntil } from "../version-9/protection.ts";
 import { never, type Registration } from "../data/registration.ts";
 import { hasCriticalCheck, type Service } from "../data/service.ts";
 import { endsWithMachine, reapingTime, ttlExpired } from "../silence.ts";
 import { checkWait, probeWait } from "../waits.ts";
-import { keptUntil, type Wait } from "../data/holds.ts";
+import type { Wait } from "../data/holds.ts";
+import { keptUntil } from "../version-9/holds.ts";
 import { nameCheck } from "../status.ts";
 import { positionOf } from "../../../base/lib/sorted-by-name.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
@@ -70,6 +73,7 @@ function noteResponse(place: Place, status: CheckStatus, output: string, voters:
   const { member } = place.context.envelope;
   const { definition, result } = checkAt(place);
   const { commandVersion } = place.context.state.counters;
+  if (definition.kind !== "external") noteSignOfLife(place.context.state, place.registration);
   // After a confirmed failure to connect, one success shows that the target is back.
   const isBack = isInForce("allVotersConfirm", { commandVersion })
     ? status !== "critical" && isConfirmed(result.silentFor, { voters, commandVersion })
@@ -82,6 +86,7 @@ function noteResponse(place: Place, status: CheckStatus, output: string, voters:
     (output !== result.output && !isChatter) ||
     result.member === null ||
     result.isHeld ||
+    endsHold(place) ||
     result.abandonedAt !== undefined ||
     silentFor.length !== result.silentFor.length;
   if (isNews) {
@@ -97,6 +102,16 @@ function noteResponse(place: Place, status: CheckStatus, output: string, voters:
   if (definition.kind === "ttl") noteMember(place);
   if (definition.kind === "ttl" && isReaped(checkAt(place), place))
     setDeadline(place, reapingTime(checkAt(place), place.context.state.now));
+}
+
+/** Whether the instance is held, and no deadline has passed but that of this check. */
+function endsHold({ context: { state }, registration, position }: Place): boolean {
+  const { instance, dueAt, checkDeadlines } = registration;
+  return (
+    ownHold(instance) !== null &&
+    dueAt > state.now &&
+    checkDeadlines.every((at, i) => i === position || at > state.now)
+  );
 }
 
 /** Trouble at this member will hold the check. */
@@ -123,8 +138,11 @@ function noteNoResponse(place: Place, outcome: NoResponse, output: string, voter
   if (counts && !isRepeat) {
     if (outcome === "refused" || (result.isHeld && mayRelease(place))) return fail(place, output, silentFor);
     if (!result.isHeld && !isOverdueProbe(place)) {
-      if (!isKeptByHold(place)) return becomeSilent(place, output, silentFor, null);
-      change(place, { output, silentFor }, `is silent, and expiry is held: ${output}${seenAt(silentFor)}`);
+      if (!waitsForExpire(place)) return becomeSilent(place, output, silentFor, null);
+      const what = isInForce("leaderDecides", state.counters)
+        ? `is silent: ${output}${seenAt(silentFor)}`
+        : `is silent, and expiry is held: ${output}${seenAt(silentFor)}`;
+      change(place, { output, silentFor }, what);
       return setDeadline(place, state.now);
     }
   }
@@ -133,11 +151,12 @@ function noteNoResponse(place: Place, outcome: NoResponse, output: string, voter
   change(place, { silentFor }, `got no response at ${member}: ${output}${next}`);
 }
 
-/** For a probe whose silence is confirmed now. */
-function isKeptByHold(place: Place): boolean {
-  const { holds, catalog, now } = place.context.state;
+/** For a probe whose silence is confirmed now: whether only an `expire` may make it critical. */
+function waitsForExpire(place: Place): boolean {
+  const { holds, catalog, counters, now } = place.context.state;
   const { definition, result } = checkAt(place);
   if (!isProbe(definition) || result.status === "critical") return false;
+  if (isInForce("leaderDecides", counters)) return !result.isHeld;
   const settings = catalog.serviceOf(place.registration.instance).effectiveSettings;
   return holds.all.some((hold) => now < keptUntil(hold, probeWait(definition, now), settings));
 }
@@ -152,7 +171,7 @@ function mayRelease(place: Place): boolean {
   const { state } = place.context;
   const service = state.catalog.serviceOf(place.registration.instance);
   return (
-    !isKeptByHold(place) &&
+    !waitsForExpire(place) &&
     isInForce("protectionCountsDown", state.counters) &&
     areFewDown(service.summary().instances, service.effectiveSettings)
   );
@@ -170,21 +189,20 @@ function seenAt(members: readonly string[]): string {
   return members.length === 0 ? "" : ` (at ${members.join(" and ")})`;
 }
 
-/** Silence may be the fault of the network, so mass-expiry protection limits how many instances it takes down. */
 function becomeSilent(place: Place, output: string, silentFor: readonly string[], wait: Wait | null): void {
-  const { state } = place.context;
-  const { instance } = place.registration;
-  const service = state.catalog.serviceOf(instance);
-  // `mayExpire` changes the window of the service.
+  const { context, registration } = place;
+  const { state } = context;
+  const service = state.catalog.serviceOf(registration.instance);
+  const counts = !hasCriticalCheck(registration.instance) && !isLeaving(checkAt(place));
+  if (isInForce("leaderDecides", state.counters)) {
+    if (counts) countExpiry(service, state);
+    // The result names a member that got no response, and the leader may not be one.
+    const envelope = { ...context.envelope, member: silentFor.at(-1) ?? context.envelope.member };
+    return fail({ ...place, context: { ...context, envelope } }, output, silentFor);
+  }
   state.changed.put(service);
-  const until = protectionEnd(state, place.registration, wait);
-  if (
-    hasCriticalCheck(instance) ||
-    isLeaving(checkAt(place)) ||
-    until <= state.now ||
-    mayExpire(service, state)
-  )
-    return fail(place, output, silentFor);
+  const until = counts ? protectedUntil(state, registration, wait) : null;
+  if (until === null) return fail(place, output, silentFor);
   const reason = `is silent, kept by mass-expiry protection: ${output}${seenAt(silentFor)}`;
   change(place, { output, silentFor, isHeld: true }, reason);
   setDeadline(place, until);
@@ -228,7 +246,12 @@ function change(place: Place, changes: Partial<CheckResult>, what: string): void
   const [from, to] = [statusOf(instance), statusOf({ ...instance, checks })];
   const reason = `${from === to ? "" : `${from} -> ${to}: `}${nameCheck(check)} ${what}`;
   const note = { type: "check", reason: shorten(2 * registryLimits.reasonChars, reason) } as const;
-  changeInstance(context, registration, { checks }, note);
+  changeInstance(
+    context,
+    registration,
+    { checks, ...(hasStatus && endsHold(place) && { held: null }) },
+    note,
+  );
   const goesOn = result.status === "critical" ? !isNewStatus : result.isHeld && before.result.isHeld;
   if (!goesOn && (hasStatus || !isOverdueProbe(place))) setDeadline(place, deadlineOf(check, place));
 }

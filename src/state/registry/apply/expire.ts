@@ -1,20 +1,20 @@
 /**
- * Handles an instance whose lease has ended: it expires, is kept by mass-expiry protection, or stays listed as down.
+ * Handles an instance whose lease has ended: it expires, or stays listed as down.
  */
 
 import { isInForce } from "../../common/versions.ts";
-import { mayExpire, protectionEnd, protectionReason } from "../data/protection.ts";
+import { countExpiry } from "../data/expiry-window.ts";
 import type { Registration } from "../data/registration.ts";
 import type { RegistryState } from "../data/registry-state.ts";
+import { protect, protectedUntil } from "../version-9/protection.ts";
 import { leaseWait } from "../waits.ts";
-import { changeService, endProtectionOfOne, removeInstance, type Context } from "./change.ts";
+import { endProtectionOfOne, removeInstance, type Context } from "./change.ts";
 import { removeDeregistered } from "./deregister.ts";
 import { lastRenewalOf, suspect } from "./keep-alive.ts";
 
 /** Returns false if the instance stays listed for now. */
 export function expireOne(context: Context, registration: Registration): boolean {
   const { state } = context;
-  const service = state.catalog.serviceOf(registration.instance);
   const { suspicion } = registration;
   if (suspicion?.cause === "disconnect") {
     removeDeregistered(context, registration, true);
@@ -22,10 +22,11 @@ export function expireOne(context: Context, registration: Registration): boolean
   }
   // An instance that was kept for its full time expires in any case.
   const wasKept = suspicion !== null && suspicion.cause !== "presence";
-  const until = protectionEnd(state, registration, leaseWait(state, registration));
-  if (!wasKept && until > state.now && !mayExpire(service, state)) {
-    protect(context, registration, until);
-    return false;
+  if (isInForce("leaderDecides", state.counters)) {
+    if (!wasKept) countExpiry(state.catalog.serviceOf(registration.instance), state);
+  } else if (!wasKept) {
+    const until = protectedUntil(state, registration, leaseWait(state, registration));
+    if (until !== null) return protect(context, registration, until);
   }
   const { health } = registration.instance;
   const isFirstEnd =
@@ -40,18 +41,6 @@ export function expireOne(context: Context, registration: Registration): boolean
   return true;
 }
 
-function protect(context: Context, registration: Registration, until: number): void {
-  const { state } = context;
-  const service = state.catalog.serviceOf(registration.instance);
-  // This decision may have opened a new protection window.
-  state.changed.put(service);
-  suspect(context, registration, { cause: "protection", until, reason: protectionReason(service) });
-  service.protectedCount += 1;
-  if (service.protectedCount > 1) return;
-  const reason = "mass-expiry protection started: too many leases ended at once";
-  changeService(context, service, { type: "suspect", reason });
-}
-
 /** Lists the instance as down for a while. It may still renew. */
 function keepDown(context: Context, registration: Registration, keepDownMs: number): void {
   const { state } = context;
@@ -59,7 +48,7 @@ function keepDown(context: Context, registration: Registration, keepDownMs: numb
   const reason = `down: ${expiryReason(state, registration)}`;
   const wasProtected = registration.isProtected;
   const changes = isInForce("observedLapse", state.counters)
-    ? { lapsed: true }
+    ? { lapsed: true, held: null }
     : { declared: { ...declared, status: "down" as const } };
   suspect(context, registration, { cause: "down", until: state.now + keepDownMs, reason }, changes);
   if (wasProtected) endProtectionOfOne(context, state.catalog.serviceOf(registration.instance));

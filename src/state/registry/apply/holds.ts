@@ -1,23 +1,34 @@
-/** Begins and ends holds of expiry. What a hold keeps is decided in `data/holds.ts`. */
+/** Records trouble, the marks of held instances, and what an operator says about holds. */
 
-import { isInForce } from "../../common/versions.ts";
 import type { ChangeHolds, NoteTrouble, RegistryResult } from "../commands.ts";
-import { holdLimits, type Wait } from "../data/holds.ts";
-import { replacedByTwin, type Registration } from "../data/registration.ts";
-import type { Service } from "../data/service.ts";
-import type { Context } from "./change.ts";
-import { setDeadlines } from "./checks.ts";
+import type { Wait } from "../data/holds.ts";
+import type { Registration } from "../data/registration.ts";
+import { ownHold, type Hold } from "../model.ts";
+import { beginOrContinue } from "../version-9/holds.ts";
+import { endProtection } from "../version-9/twins.ts";
+import { changeInstance, heldNote, type Context } from "./change.ts";
 
 export function applyNoteTrouble(
   { state }: Context,
-  trouble: NoteTrouble,
+  { cause, member, span }: NoteTrouble,
   overdue: IteratorObject<Wait>,
 ): RegistryResult {
-  if (state.holds.isOn) {
-    state.holds.note(trouble, state.now, overdue);
-    state.changed.put(state.holds);
+  const { holds, now } = state;
+  if (holds.isOn) {
+    if (span === undefined) beginOrContinue(holds, { cause, member }, now, overdue);
+    else holds.note({ cause, member, ...span }, now);
+    state.changed.put(holds);
   }
   return { ok: true, kind: "noteTrouble" };
+}
+
+export function markHeld(context: Context, registration: Registration, hold: Hold | null): void {
+  const { state, envelope } = context;
+  if (hold !== null) {
+    const held = { ...hold, wallOffsetMs: envelope.at - state.now, isOfNode: false };
+    changeInstance(context, registration, { held }, heldNote(held, state.now));
+  } else if (ownHold(registration.instance) !== null)
+    changeInstance(context, registration, { held: null }, { type: "recovered", reason: "no longer held" });
 }
 
 export function applyChangeHolds(context: Context, { change }: ChangeHolds): RegistryResult {
@@ -32,36 +43,4 @@ export function applyChangeHolds(context: Context, { change }: ChangeHolds): Reg
   }
   changed.put(holds);
   return { ok: true, kind: "changeHolds" };
-}
-
-/**
- * A provider that has given up its lease returns under a new id. Nothing keeps its earlier instance beyond its deadline.
- * If that instance is alive after all, its next renewal removes the mark.
- */
-export function releaseTwins(context: Context, service: Service, added: Registration): void {
-  const { state } = context;
-  if (!isInForce("holds", state.counters) || service.instanceCount > holdLimits.twinSearchInstances) return;
-  if (!service.isProtected && !state.holds.mayKeepAny(state.now)) return;
-  for (const other of service.registrations()) {
-    const isReleased = other.via === replacedByTwin && !service.isProtected;
-    if (isReleased || other === added || !isTwin(other, added)) continue;
-    state.leases.move(other, other.dueAt, replacedByTwin);
-    endProtection(context, other);
-  }
-}
-
-function isTwin({ instance, owner }: Registration, added: Registration): boolean {
-  const { host, port } = added.instance.declared;
-  if (port === 0 || instance.declared.port !== port || instance.declared.host !== host) return false;
-  const renews = instance.hasLease || instance.checks.some(({ definition }) => definition.kind === "ttl");
-  return renews && owner === added.owner;
-}
-
-/** The next `expire` acts on whatever the protection of its service has kept. */
-function endProtection({ state }: Context, registration: Registration): void {
-  const { instance, checkDeadlines, via } = registration;
-  if (registration.isProtected) state.leases.move(registration, state.now, via);
-  if (!instance.checks.some(({ result }) => result.isHeld)) return;
-  const deadlines = checkDeadlines.map((at, i) => (instance.checks[i]!.result.isHeld ? state.now : at));
-  setDeadlines({ state }, registration, deadlines);
 }

@@ -1,7 +1,8 @@
 /** Extends leases and ends suspicions, for renewals and for every other command that shows that a client is alive. */
 
 import { isInForce } from "../../common/versions.ts";
-import type { Instance } from "../model.ts";
+import { noteSignOfLife } from "../hearing.ts";
+import { ownHold, type Instance } from "../model.ts";
 import type { Registration, Suspicion } from "../data/registration.ts";
 import {
   changeInstance,
@@ -15,13 +16,14 @@ import {
  * Starts the lease again from the entry's own time. An overdue instance that is still listed may renew too.
  */
 export function renewLease({ state, envelope }: Context, registration: Registration): void {
+  noteSignOfLife(state, registration);
   state.leases.move(registration, state.leaseEnd(registration), state.memberNumber(envelope.member));
 }
 
-/** A renewal that changes nothing else. It is visible only if it ends a suspicion. Returns whether it did. */
+/** A renewal that changes nothing else. It is visible only if it ends a suspicion or a hold. Returns whether it did. */
 export function keepAlive(context: Context, registration: Registration): boolean {
   renewLease(context, registration);
-  if (registration.suspicion === null) return false;
+  if (registration.suspicion === null && !endsHold(context, registration)) return false;
   changeAlive(context, registration, {}, { type: "recovered", reason: "renewed" });
   return true;
 }
@@ -35,9 +37,21 @@ export function changeAlive(
 ): Instance {
   const wasProtected = registration.isProtected;
   registration.suspicion = null;
-  const instance = changeInstance(context, registration, { ...changes, suspect: false, lapsed: false }, note);
+  const held =
+    changes.isNewRegistration || endsHold(context, registration) ? null : registration.instance.held;
+  const instance = changeInstance(
+    context,
+    registration,
+    { ...changes, suspect: false, lapsed: false, held },
+    note,
+  );
   if (wasProtected) endProtectionOfOne(context, context.state.catalog.serviceOf(instance));
   return instance;
+}
+
+/** A renewal does not help an instance that is held for one of its checks. */
+function endsHold({ state }: Context, { instance, checkDeadlines }: Registration): boolean {
+  return ownHold(instance) !== null && checkDeadlines.every((at) => at > state.now);
 }
 
 /** Makes an instance suspect. It expires at `until` unless it is renewed before. */
@@ -45,7 +59,7 @@ export function suspect(
   context: Context,
   registration: Registration,
   why: { readonly cause: Suspicion["cause"]; readonly until: number; readonly reason: string },
-  changes: Pick<InstanceChanges, "declared" | "lapsed"> | null = null,
+  changes: Pick<InstanceChanges, "declared" | "lapsed" | "held"> | null = null,
 ): void {
   const { state } = context;
   const lastRenewal = lastRenewalOf(registration);

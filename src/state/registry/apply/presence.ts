@@ -7,6 +7,7 @@
 import type { RegistryResult, PresenceChange } from "../commands.ts";
 import { isWhole } from "../declaration.ts";
 import { registryLimits } from "../limits.ts";
+import { ownHold } from "../model.ts";
 import type { Registration } from "../data/registration.ts";
 import { failure } from "../../common/failure.ts";
 import type { Context } from "./change.ts";
@@ -59,8 +60,9 @@ function detach(context: Context, registration: Registration, lingerMs: number):
   const { connection } = registration;
   registration.connection = 0;
   state.changed.put(registration);
-  // Mass-expiry protection has made it suspect already, and that lasts longer.
-  if (registration.suspicion !== null || !registration.instance.hasLease) return;
+  // It is overdue already, and stays for as long as it is held.
+  const isHeld = ownHold(registration.instance) !== null && registration.dueAt <= state.now;
+  if (isHeld || registration.suspicion !== null || !registration.instance.hasLease) return;
   const reason = `connection ${connection} broke`;
   suspect(context, registration, { cause: "presence", until: state.now + lingerMs, reason });
 }

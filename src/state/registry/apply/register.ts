@@ -15,6 +15,7 @@ import {
   nameFault,
   tooLong,
 } from "../declaration.ts";
+import { noteSignOfLife } from "../hearing.ts";
 import { limitsOf, registryLimits } from "../limits.ts";
 import {
   connectionSession,
@@ -27,7 +28,7 @@ import { Registration } from "../data/registration.ts";
 import { announceAdded, firstInstance, type Context } from "./change.ts";
 import { areSameChecks, checksFor, restartChecks } from "./checks.ts";
 import { inheritsAbandonedCheck, noteArrival } from "./dead-machines.ts";
-import { releaseTwins } from "./holds.ts";
+import { releaseTwins } from "../version-9/twins.ts";
 import { changeAlive, keepAlive } from "./keep-alive.ts";
 import { checkRevision } from "./preconditions.ts";
 import { isInForce } from "../../common/versions.ts";
@@ -153,6 +154,7 @@ export function registerNew(
     node,
     checks: checksFor(context, service, { declared, checks }, null),
     lapsed: false,
+    held: null,
     drain: returning?.drain ?? drainAfter(retained, command),
   });
   const registration = new Registration(
@@ -160,6 +162,7 @@ export function registerNew(
     state.leases.freeSlot(),
     isInForce("oneRecordPerChange", state.counters),
   );
+  registration.heardAt = registration.heardSince = state.now;
   registration.owner = returning ? returning.owner : state.ownerFor(envelope);
   if (retained?.override) registration.overrideOwner = retained.owner;
   service.add(registration);
@@ -184,6 +187,7 @@ function replace(
   const service = context.state.catalog.serviceOf(instance);
   const isTakeover = present.instance.session !== session;
   const reason = isTakeover ? "registered by another session" : "registered with another declaration";
+  noteSignOfLife(context.state, present);
   // The connection belonged to the old incarnation.
   present.connection = 0;
   context.state.leases.release(present);

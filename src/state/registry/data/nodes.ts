@@ -7,7 +7,7 @@ import { shorten } from "../../../base/lib/characters.ts";
 import { aliveCheckOf, hasAgentReach } from "../agents.ts";
 import { reaches } from "../checks.ts";
 import { registryLimits } from "../limits.ts";
-import { statusOf, type InheritedStatus, type Instance, type InstanceKey } from "../model.ts";
+import { statusOf, type Held, type InheritedStatus, type Instance, type InstanceKey } from "../model.ts";
 import { statusCause } from "../status.ts";
 import type { Registration } from "./registration.ts";
 
@@ -39,6 +39,12 @@ export function inheritedFrom(whole: Instance | null, instance: OnNode): Inherit
     status: status === "draining" ? status : "down",
     reason: shorten(2 * registryLimits.reasonChars, reason),
   };
+}
+
+/** The mark of an instance that goes down when its held node does; null for any other. */
+export function heldWith(node: Instance | null, instance: OnNode): Held | null {
+  if (node === null || node.held === null || nodeAsSeenBy(node, instance).checks.length === 0) return null;
+  return { ...node.held, isOfNode: true };
 }
 
 /** The `count` oldest, by incarnation, which is the same order on every member. */

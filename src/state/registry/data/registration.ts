@@ -5,6 +5,7 @@
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import { instanceFields, readInstance } from "../codec.ts";
+import type { Silence } from "../hearing.ts";
 import type { Instance, InstanceKey } from "../model.ts";
 import { Recorded } from "../../common/records.ts";
 import type { ServiceChange } from "./service-change.ts";
@@ -62,6 +63,11 @@ export class Registration extends Recorded {
    * no hash, because no command may depend on it. After a restart it is unknown until the next renewal.
    */
   loadPercent: number | null = null;
+  /** These four are in no record either. `hearing.ts` explains them. */
+  heardAt = -1;
+  heardSince = -1;
+  pauseMs = 0;
+  lastSilence: Silence | null = null;
 
   constructor(instance: Instance, slot: number, holdsChange: boolean) {
     super();
@@ -72,6 +78,11 @@ export class Registration extends Recorded {
 
   get incarnation(): number {
     return this.instance.incarnation;
+  }
+
+  /** Of its lease and its checks. */
+  get firstDeadline(): number {
+    return Math.min(this.dueAt, ...this.checkDeadlines);
   }
 
   get isProtected(): boolean {

@@ -3,6 +3,7 @@
 import { DueHeap } from "../../common/due-heap.ts";
 import { SharedState } from "../../common/shared-state.ts";
 import { isInForce } from "../../common/versions.ts";
+import type { Silence } from "../hearing.ts";
 import { deadAddressOf } from "../silence.ts";
 import { Backlog } from "./backlog.ts";
 import { Catalog } from "./catalog.ts";
@@ -30,18 +31,24 @@ export class RegistryState extends SharedState {
   );
   readonly byNode = new InstanceIndex(nodeOf);
   readonly byDeadAddress = new InstanceIndex(deadAddressOf);
+  /** The instances that are marked as held, in no order. */
+  readonly held = new Set<Registration>();
   readonly holds = new Holds();
+  /** See `hearing.ts`. */
+  readonly departures = new Map<string, Silence>();
   readonly backlog = new Backlog(this.changed);
 
   index(registration: Registration): void {
     this.byNode.add(registration);
     this.byDeadAddress.add(registration);
+    if (registration.instance.held !== null) this.held.add(registration);
   }
 
   /** To be called before the instance of the registration changes. */
   unindex(registration: Registration): void {
     this.byNode.delete(registration);
     this.byDeadAddress.delete(registration);
+    if (registration.instance.held !== null) this.held.delete(registration);
   }
 
   /** The registration of a node itself. Most machines have none. */

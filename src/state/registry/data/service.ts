@@ -47,7 +47,7 @@ export class Service extends Recorded {
   /** The token that it counts for while it has settings or is empty: it has set them, or had the last instance. */
   owner: string | null = null;
   window: ProtectionWindow | null = null;
-  /** Instances that stay listed only because of mass-expiry protection. */
+  /** Instances that mass-expiry protection began to keep before the rule `leaderDecides`. */
   protectedCount = 0;
   /**
    * Its history does not go behind this revision. It is the revision of its first change, or the one after the last
@@ -64,7 +64,7 @@ export class Service extends Recorded {
   checkedCount = 0;
   /** Instances that have no critical check, and are not kept as down after their lease. */
   aliveCount = 0;
-  /** Instances with a check that mass-expiry protection holds. */
+  /** Instances that are held. */
   #heldCount = 0;
   readonly #counts = noInstances();
   /** The size of its instances, as `bytesOfInstance` counts them. */
@@ -190,7 +190,7 @@ export class Service extends Recorded {
     this.#counts[status] += difference;
     if (isSuspect(instance)) this.#counts.suspect += difference;
     if (instance.override?.status === "down") this.#counts.outOfService += difference;
-    if (isHeld(instance.checks)) this.#heldCount += difference;
+    if (isHeld(instance)) this.#heldCount += difference;
     if (hasChecks(instance)) this.checkedCount += difference;
     if (!instance.lapsed && !hasCriticalCheck(instance)) this.aliveCount += difference;
   }

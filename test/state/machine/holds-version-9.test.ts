@@ -1,16 +1,18 @@
-// What a hold of expiry keeps, and for how long. `replica/bad-days.test.ts` tests when the leader begins one.
+// What the state machine holds by itself before the rule `leaderDecides`, as during an upgrade from 1.1.0.
 
 import { expect, test } from "vitest";
 import type { HoldCause } from "../../../src/base/lib/hold-causes.ts";
+import { versionBefore } from "../../../src/state/common/versions.ts";
 import type { ServiceSettings } from "../../../src/state/registry/model.ts";
 import { bytes, put, transaction } from "../keyspace/keys.ts";
 import { aDeclaration, aKey, deregister, register, renewOne } from "../../support/commands.ts";
 import { Harness } from "./harness.ts";
 
+const version = versionBefore("leaderDecides");
 const ttlMs = 10_000;
 
 function withInstances(count: number, settings: Partial<ServiceSettings> = {}): Harness {
-  const harness = new Harness();
+  const harness = new Harness(version);
   harness.ok({ kind: "setSettings", namespace: "default", service: "web", changes: settings });
   for (let i = 0; i < count; i += 1) harness.ok(register(`i${i}`, { ttlMs, port: 1 + i }));
   return harness;
@@ -106,7 +108,7 @@ test.for([
   ["member", 2 * ttlMs],
   ["silence", ttlMs],
 ] as const)("under the cause %s, locks pass on after %i ms, and a provider's key stays", ([cause, ms]) => {
-  const harness = new Harness();
+  const harness = new Harness(version);
   grant(harness, "lock", false);
   grant(harness, "provider", true);
   harness.ok(register("leader", { ttlMs }, "job:leader"));
@@ -153,7 +155,7 @@ test("with holds off, only the service's protection keeps instances", () => {
 });
 
 test("a provider that returns under a new lease leaves neither its held key nor its instance", () => {
-  const harness = new Harness();
+  const harness = new Harness(version);
   grant(harness, "old", true);
   trouble(harness, "silence", 20_000);
   grant(harness, "new", true);

@@ -1,0 +1,72 @@
+/** What Rollcall's own trouble is worth to a silent provider. All times are cluster times. */
+
+import type { TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
+import type { Silence } from "../../../state/registry/hearing.ts";
+import type { Hold } from "../../../state/registry/model.ts";
+
+/** After this long, clients have given up their connections and pause between attempts. */
+export const longTroubleMs = 10_000;
+
+/** The least time to return after long trouble. */
+const returnMsMin = 30_000;
+
+/** The time of a connection to move from a failed member to another. */
+const moveMs = 30_000;
+
+/** How long a balancer may still send heartbeats to a failed member. */
+const balancerMs = 60_000;
+
+/** Trouble that was seen this recently has probably not ended. */
+const goesOnMs = 2_000;
+
+export type Delay = Pick<Hold, "cause" | "member" | "until">;
+
+export class LostTime {
+  readonly #ofCluster: readonly TroubleSpan[];
+  readonly #ofMembers: readonly TroubleSpan[];
+
+  constructor(troubles: readonly TroubleSpan[]) {
+    this.#ofCluster = troubles.filter(({ cause }) => cause === "slow" || cause === "outage");
+    this.#ofMembers = troubles.filter(({ cause }) => cause === "member");
+  }
+
+  /** For how long the cluster could not take renewals between these times. An outage stops the cluster time. */
+  between(from: number, to: number): number {
+    let lostMs = 0;
+    for (const { since, lastAt } of this.#ofCluster)
+      lostMs += Math.max(0, Math.min(lastAt, to) - Math.max(since, from));
+    return lostMs;
+  }
+
+  goesOn(now: number): boolean {
+    return this.#ofCluster.some(({ cause, lastAt }) => cause === "slow" && now - lastAt < goesOnMs);
+  }
+
+  /** The failure of the member that heard the provider last, if that may be the reason for its silence. */
+  failureBehind({ member, heardAt, missedAt }: Silence): TroubleSpan | undefined {
+    return this.#ofMembers.find(
+      (one) => one.member === member && one.lastAt >= heardAt && one.since <= missedAt + goesOnMs,
+    );
+  }
+
+  /** The latest deadline that any trouble gives. It is that of the wait if there was none. */
+  delayOf(wait: Wait, isConnection: boolean): Delay {
+    const { heardAt, dueAt, ttlMs } = wait;
+    const lostMs = this.between(heardAt, Infinity);
+    let latest: Delay = { cause: "slow", member: null, until: dueAt + lostMs };
+    const allow = ({ cause, member }: TroubleSpan, until: number): void => {
+      if (until > latest.until) latest = { cause, member, until };
+    };
+    for (const span of this.#ofCluster)
+      if (span.lastAt >= heardAt && (span.cause === "outage" || span.lastAt - span.since >= longTroubleMs))
+        allow(span, span.lastAt + Math.max(ttlMs, returnMsMin));
+    for (const span of this.#ofMembers) {
+      if (span.lastAt < heardAt || span.since > dueAt) continue;
+      // A TTL check has no time for a second attempt, and a balancer sends each heartbeat to another member.
+      const mayHaveUsed = wait.kind === "heartbeat" && heardAt < span.since + balancerMs;
+      if (span.member !== wait.member && !mayHaveUsed) continue;
+      allow(span, (isConnection ? Math.max(heardAt, span.since) + moveMs : heardAt + 2 * ttlMs) + lostMs);
+    }
+    return latest;
+  }
+}

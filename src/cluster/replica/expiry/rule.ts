@@ -1,0 +1,322 @@
+/** The rule for holds: decides for each deadline that has passed whether it ends now. `README.md` gives the reasons. */
+
+import { joinNames } from "../../../base/lib/names.ts";
+import type { Decisions, End, Mark } from "../../../state/machine/commands.ts";
+import type { ExpiryView, Overdue, Provider, ServiceFacts } from "../../../state/machine/expiry-view.ts";
+import { isStoppedAgent } from "../../../state/registry/agents.ts";
+import { mostDown } from "../../../state/registry/data/expiry-window.ts";
+import type { TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
+import { hasCriticalCheck } from "../../../state/registry/data/service.ts";
+import type { Silence } from "../../../state/registry/hearing.ts";
+import { defaultServiceSettings, ownHold, type Hold, type Instance } from "../../../state/registry/model.ts";
+import { Census, once, type Machines, type ServiceCount } from "./census.ts";
+import { LostTime, type Delay } from "./lost-time.ts";
+import type { RecentBreaks } from "./recent-breaks.ts";
+
+const longestMs = 300_000;
+
+/** The time to return once an instance of the service is heard. Clients pause longer between attempts as trouble lasts. */
+const returnMs = 60_000;
+
+/** The same for a connection that was closed while others of its service stayed open. Its client reconnects at once. */
+const reconnectMs = 10_000;
+
+/** A shorter hold, or a smaller change of one, is not worth an event for all subscribers. */
+const markedMsMin = 2_000;
+
+export interface Look extends Decisions {
+  /** Every hold of this look, whether it needs a new mark or not. */
+  readonly holds: readonly Hold[];
+  /** Whether any deadline has not ended. */
+  readonly keepsAny: boolean;
+  /** Whether a broken connection waits for the reports of others. */
+  readonly isAwaiting: boolean;
+  /** How many providers were looked at. */
+  readonly work: number;
+}
+
+/** `now`: cluster time. `troubles` may be newer than those of the state. */
+export function look(view: ExpiryView, now: number, troubles = view.troubles, breaks?: RecentBreaks): Look {
+  return new Rule(view, now, view.mayHold ? troubles : [], breaks).apply();
+}
+
+/** A provider, and the sign of life that it owes. */
+interface Case {
+  readonly provider: Provider;
+  readonly wait: Wait;
+  readonly silence: Silence;
+  readonly service: ServiceFacts;
+  readonly mayHaveLocks: boolean;
+}
+
+class Rule {
+  readonly #view: ExpiryView;
+  readonly #now: number;
+  readonly #troubles: readonly TroubleSpan[];
+  readonly #breaks: RecentBreaks | undefined;
+  readonly #lost: LostTime;
+  readonly #census: Census;
+  readonly #overdue: readonly Overdue[];
+  readonly #earliest: number;
+  readonly #held = new Map<Instance, { readonly provider: Provider; readonly hold: Hold }>();
+  /** By service: the expiries of this look, which its window does not have yet. */
+  readonly #expiries = new Map<string, number>();
+  readonly #awaitedMs = new Map<string, number>();
+  #keysHeardAt: number | null = null;
+  #namespacesWithMarks: ReadonlySet<string> | null = null;
+
+  constructor(view: ExpiryView, now: number, troubles: readonly TroubleSpan[], breaks?: RecentBreaks) {
+    this.#view = view;
+    this.#now = now;
+    this.#troubles = troubles;
+    this.#breaks = breaks;
+    this.#lost = new LostTime(troubles);
+    this.#census = new Census(view, this.#lost, now);
+    this.#overdue = view.overdue(now);
+    this.#earliest = this.#overdue.reduce(
+      (first, { providers: [one] }) => Math.min(first, one?.silence?.heardAt ?? now),
+      now,
+    );
+  }
+
+  apply(): Look {
+    const ready = this.#overdue.filter((due) => !this.#isAwaited(due));
+    const ends = ready.flatMap((due) => this.#endOf(due) ?? []);
+    return {
+      ends,
+      marks: this.#marks(),
+      holds: Array.from(this.#held.values(), ({ hold }) => hold),
+      keepsAny: ends.length < this.#overdue.length,
+      isAwaiting: ready.length < this.#overdue.length,
+      work: 10 * this.#overdue.length + this.#census.work,
+    };
+  }
+
+  #isAwaited({ wait, providers: [provider] }: Overdue): boolean {
+    if (wait?.kind !== "connection" || provider === undefined || !this.#view.mayHold) return false;
+    const { namespace } = provider.instance;
+    const awaitedMs = (): number =>
+      this.#breaks?.awaitedMs(namespace, this.#view.instancesIn(namespace)) ?? 0;
+    return this.#now < wait.heardAt + once(this.#awaitedMs, namespace, awaitedMs);
+  }
+
+  /** Null while the deadline is held. */
+  #endOf(due: Overdue): End | null {
+    const { kind, incarnation, dueAt, wait, providers, hasLocks } = due;
+    const end = { kind, incarnation, dueAt, keepsInstances: false };
+    if (wait === null) return end;
+    if (wait.kind === "removal") return this.#isRemovalHeld(wait, providers[0]!) ? null : end;
+    if (wait.kind === "lock" || providers.length === 0) return this.#now < this.#lockEnd(wait) ? null : end;
+
+    const cases = providers.map((provider) => {
+      const service = this.#view.service(provider.instance, this.#now);
+      // A Consul session may end with a check.
+      return {
+        provider,
+        wait,
+        silence: provider.silence!,
+        service,
+        mayHaveLocks: hasLocks || kind === "check",
+      };
+    });
+    const holds = cases.map((one) => this.#holdOf(one));
+    const kept = holds.filter((hold) => hold !== null);
+    // Protection keeps no key that its protocol would remove.
+    const isKept = kept.some(
+      ({ cause, locksUntil }) => kind !== "keyLease" || (cause !== "protection" && this.#now < locksUntil),
+    );
+    return isKept ? null : { ...end, keepsInstances: kept.length > 0 };
+  }
+
+  #lockEnd(wait: Wait): number {
+    const { heardAt, ttlMs, dueAt } = wait;
+    if (dueAt <= this.#view.endedAt) return 0;
+    const twiceItsTtl = heardAt + 2 * ttlMs + this.#lost.between(heardAt, this.#now);
+    return Math.min(this.#lost.delayOf(wait, false).until, twiceItsTtl, dueAt + longestMs);
+  }
+
+  /** A critical check may have recovered unheard. No consumer gets its instance, so waiting costs nothing. */
+  #isRemovalHeld(wait: Wait, { instance }: Provider): boolean {
+    if (!this.#view.mayHold || this.#now >= wait.dueAt + longestMs) return false;
+    this.#namespacesWithMarks ??= new Set(this.#view.marked().map((one) => one.instance.namespace));
+    return (
+      this.#namespacesWithMarks.has(instance.namespace) || this.#now < this.#lost.delayOf(wait, false).until
+    );
+  }
+
+  /** Null if the provider ends now. */
+  #holdOf(one: Case): Hold | null {
+    const { provider, wait, silence } = one;
+    const { instance } = provider;
+    const isLetGo = silence.missedAt <= this.#view.endedAt;
+    const own = this.#forOwnTrouble(one);
+    const wide = this.#forNamespace(one);
+    const delay = [wide, own].reduce((left, right) => (right.until > left.until ? right : left));
+    const chosen = this.#now < delay.until ? delay : this.#forService(one);
+    if (
+      isLetGo ||
+      this.#now >= chosen.until ||
+      this.#census.isAddressTaken(provider, silence, this.#earliest)
+    ) {
+      const name = joinNames(instance.namespace, instance.service);
+      if (isProtectable(one)) this.#expiries.set(name, (this.#expiries.get(name) ?? 0) + 1);
+      return null;
+    }
+    const lockEnd = (): number =>
+      Math.max(this.#lockEnd(wait), chosen === own ? 0 : this.#lockEndInNamespace(one));
+    const locksUntil = Math.min(chosen.until, one.mayHaveLocks ? lockEnd() : Infinity);
+    const hold = { ...chosen, heardAt: silence.heardAt, locksUntil };
+    if (chosen.until < (this.#held.get(instance)?.hold.until ?? Infinity))
+      this.#held.set(instance, { provider, hold });
+    return hold;
+  }
+
+  #forOwnTrouble({ provider, wait }: Case): Delay {
+    const delay = this.#lost.delayOf(wait, provider.isConnection);
+    return { ...delay, until: Math.min(delay.until, wait.dueAt + longestMs) };
+  }
+
+  /** If much of the namespace fell silent together, the fault may be on the way to Rollcall. */
+  #forNamespace(one: Case): Delay {
+    const { provider, wait, silence, service } = one;
+    const { instance } = provider;
+    const cause = wait.kind === "probe" ? "probes" : wait.kind === "connection" ? "connections" : "silence";
+    const until = (time: number): Delay => {
+      const { protectionMaxExpiredPercent, protectionHoldMs } = service.settings;
+      const longest = protectionMaxExpiredPercent === 100 ? 0 : wait.dueAt + protectionHoldMs;
+      return { cause, member: null, until: Math.min(time, longest) };
+    };
+    if (!this.#view.mayHold || isStoppedAgent(instance)) return until(0);
+    if (wait.kind === "probe") return until(this.#areProbesCutOff(one) ? this.#returnsBy(one) : 0);
+
+    const { all, connected, firstHeardAt } = this.#census.ofNamespace(instance.namespace, silence);
+    if (
+      this.#lost.failureBehind(silence) !== undefined &&
+      firstHeardAt < Infinity &&
+      !isHeldWithNamespace(instance)
+    )
+      return until(0);
+    // The others that fell silent with it may have left since.
+    const isWide = (machines: Machines): boolean =>
+      isHeldWithNamespace(instance) ? machines.areWide(machines.silent) : machines.haveFallenSilent;
+    // Providers that are back prove a fault of the network. A TTL check has no time to repeat a heartbeat that it lost.
+    const isProven = (machines: Machines): boolean =>
+      machines.returned.size > 1 && machines.areWide(machines.returned);
+    const repeatsBy =
+      wait.kind === "heartbeat" && [all, connected].some(isProven) ? wait.dueAt + wait.ttlMs : 0;
+    return until(Math.max(repeatsBy, [all, connected].some(isWide) ? this.#returnsBy(one) : 0));
+  }
+
+  /** Each voter probes a sample of the namespace before it reports a silence, and notes if most of that is silent. */
+  #areProbesCutOff(one: Case): boolean {
+    const notes = this.#notesOfProbes(one);
+    const voters = one.provider.instance.checks.flatMap(({ result }) => result.silentFor);
+    return voters.every((voter) => notes.some(({ member }) => member === voter));
+  }
+
+  #notesOfProbes({ provider: { instance }, silence }: Case): readonly TroubleSpan[] {
+    return this.#troubles.filter(
+      ({ cause, namespace, since, lastAt }) =>
+        cause === "probes" &&
+        (namespace ?? instance.namespace) === instance.namespace &&
+        since <= silence.missedAt &&
+        lastAt >= silence.heardAt,
+    );
+  }
+
+  /** 0 if half of its service was heard without a break. */
+  #returnsBy(one: Case): number {
+    const count = this.#countOf(one);
+    const isFew = count.interrupted <= mostDown(count.interrupted + count.unbroken, one.service.settings);
+    return isFew ? 0 : returnsBy(one, count);
+  }
+
+  /** Mass-expiry protection: only so many instances of a service may expire at once. */
+  #forService(one: Case): Delay {
+    const { provider, wait, silence, service } = one;
+    const { instance } = provider;
+    const { settings, window, sizeBefore, alive } = service;
+    const until = (time: number): Delay => ({ cause: "protection", member: null, until: time });
+    if (!isProtectable(one) || this.#lost.failureBehind(silence) !== undefined) return until(0);
+    const isKept = ownHold(instance)?.cause === "protection";
+    const expired =
+      window.removed + (this.#expiries.get(joinNames(instance.namespace, instance.service)) ?? 0);
+    if (
+      !isKept &&
+      (window.base < settings.protectionMinInstances || expired < mostDown(window.base, settings))
+    )
+      return until(0);
+    const count = this.#countOf(one);
+    const size = isKept ? Math.max(sizeBefore, window.base) : window.base;
+    if (size - (alive - count.interrupted) <= mostDown(size, settings)) return until(0);
+    const isOwnTime = settings.protectionHoldMs !== defaultServiceSettings.protectionHoldMs;
+    return until(isOwnTime ? wait.dueAt + settings.protectionHoldMs : returnsBy(one, count));
+  }
+
+  /** A probe finds a silence late. The voters' notes show when it had begun. */
+  #countOf(one: Case): ServiceCount {
+    const { provider, wait, silence } = one;
+    const notes = wait.kind === "probe" ? this.#notesOfProbes(one) : [];
+    const missedAt = Math.min(silence.missedAt, ...notes.map(({ since }) => since));
+    return this.#census.ofService(provider.instance, { ...silence, missedAt });
+  }
+
+  /** The holder gets one more TTL, from when anybody in its namespace could be heard. A standby may have only a lease. */
+  #lockEndInNamespace({ provider: { instance }, wait, silence }: Case): number {
+    const { firstHeardAt } = this.#census.ofNamespace(instance.namespace, silence);
+    const keysHeardAt =
+      instance.namespace === "default" ? (this.#keysHeardAt ??= this.#view.keysHeardAt) : -1;
+    const heardAt = Math.min(firstHeardAt, keysHeardAt > silence.missedAt ? keysHeardAt : Infinity);
+    const end = Math.max(heardAt, wait.dueAt) + wait.ttlMs;
+    return isHeldWithNamespace(instance) ? Math.min(end, instance.held!.locksUntil) : end;
+  }
+
+  /** The marks that are missing, outdated or left over. */
+  #marks(): Mark[] {
+    const marks: Mark[] = [];
+    for (const [instance, { provider, hold }] of this.#held) {
+      const marked = ownHold(instance);
+      // While the cluster is slow, the hold would grow with every look.
+      const isOpen = hold.cause === "slow" && this.#lost.goesOn(this.#now);
+      const latest = provider.dueAt + longestMs;
+      const shown = isOpen ? { ...hold, until: latest, locksUntil: latest } : hold;
+      const isNews = marked === null ? hold.until - this.#now >= markedMsMin : differ(marked, shown);
+      const isDue = isNews || (marked === null && hold.cause === "protection");
+      if (isDue) marks.push({ incarnation: instance.incarnation, dueAt: provider.dueAt, hold: shown });
+    }
+    const overdue = new Set(
+      this.#overdue.flatMap(({ wait, providers }) => (wait ? providers.map((one) => one.instance) : [])),
+    );
+    for (const { instance, dueAt, isLingering } of this.#view.marked())
+      if (ownHold(instance) !== null && !overdue.has(instance) && !isLingering)
+        marks.push({ incarnation: instance.incarnation, dueAt, hold: null });
+    return marks;
+  }
+}
+
+function returnsBy({ provider: { instance }, wait, silence }: Case, { firstHeardAt }: ServiceCount): number {
+  const staysOpen = silence.isClosed && firstHeardAt <= silence.heardAt;
+  const end = firstHeardAt + (staysOpen ? reconnectMs : Math.max(returnMs, wait.ttlMs));
+  // A sibling that was heard may have fallen silent again, and a new leader may not know when it was heard.
+  const promised =
+    isHeldWithNamespace(instance) || ownHold(instance)?.cause === "protection"
+      ? instance.held!.until
+      : Infinity;
+  return Math.min(end, promised, Math.max(silence.heardAt + longestMs, wait.dueAt + returnMs));
+}
+
+function isHeldWithNamespace(instance: Instance): boolean {
+  const cause = ownHold(instance)?.cause;
+  return cause === "silence" || cause === "connections" || cause === "probes";
+}
+
+/** The end of a Nacos connection is a deregistration, and an instance that is down already serves nobody. */
+function isProtectable({ provider: { instance }, wait }: Case): boolean {
+  const isDisconnect = wait.kind === "connection" && !instance.suspect;
+  return !isDisconnect && !isStoppedAgent(instance) && (instance.hasLease || !hasCriticalCheck(instance));
+}
+
+function differ(left: Hold, right: Hold): boolean {
+  const apartMs = Math.max(Math.abs(left.until - right.until), Math.abs(left.locksUntil - right.locksUntil));
+  return left.cause !== right.cause || apartMs >= markedMsMin;
+}

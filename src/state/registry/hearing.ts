@@ -1,0 +1,120 @@
+/**
+ * When each provider was heard, and when it was last silent. The leader's rule for holds reads this. No command depends
+ * on it, so it is in no record and in no hash, and a member that has just started does not know it.
+ *
+ * A registration has `heardAt`, its last sign of life; `pauseMs`, the time between its last two; `heardSince`, its
+ * registration or its return; and `lastSilence`, which that return ended. All times are cluster times, and -1 is unknown.
+ */
+
+import { joinNames } from "../../base/lib/names.ts";
+import { isFailing, isProbe } from "./checks.ts";
+import type { Wait } from "./data/holds.ts";
+import type { Registration } from "./data/registration.ts";
+import type { RegistryState } from "./data/registry-state.ts";
+import type { Instance } from "./model.ts";
+import { hasCriticalCheck } from "./data/service.ts";
+import { addressOf, isOnlySilent } from "./silence.ts";
+import { checkWait, leaseWait } from "./waits.ts";
+
+/** The provider fell silent at some time between `heardAt` and `missedAt`. */
+export interface Silence {
+  readonly heardAt: number;
+  /** By this time it would have shown a sign of life. */
+  readonly missedAt: number;
+  /** Its connection was closed, so both times are the same. */
+  readonly isClosed: boolean;
+  /** The member that heard it last. */
+  readonly member: string | null;
+  /** Infinity while it lasts. */
+  readonly endedAt: number;
+}
+
+/** A pause that is this much longer than the one before is a silence. Some clients always renew late. */
+const pauseFactor = 1.5;
+const departuresMax = 10_000;
+const departureLastsMs = 300_000;
+
+/** The silence that ends in this wait. It may not have begun yet. */
+export function silenceBefore(wait: Wait, { instance, suspicion, pauseMs }: Registration): Silence {
+  const { kind, member, ttlMs, dueAt } = wait;
+  const lasting = { isClosed: false, member, endedAt: Infinity };
+  if (kind === "probe") return { ...lasting, heardAt: dueAt - probingMs(instance), missedAt: dueAt };
+  const heardAt = kind === "connection" ? suspicion!.lastRenewal : wait.heardAt;
+  // Clients renew a lease after a third of its TTL, and a TTL check after up to two thirds.
+  const usualMs = Math.max(ttlMs * (kind === "heartbeat" ? 0.75 : 0.5), pauseFactor * pauseMs);
+  const missedAt = heardAt + Math.floor(Math.min(usualMs, 0.9 * ttlMs));
+  if (kind !== "connection" || missedAt <= wait.heardAt) return { ...lasting, heardAt, missedAt };
+  return { ...lasting, heardAt: wait.heardAt, missedAt: wait.heardAt, isClosed: true };
+}
+
+/** The longest time from the last response until all voters have confirmed the silence. */
+function probingMs({ checks }: Instance): number {
+  const probes = checks.map(({ definition }) => definition).filter(isProbe);
+  return Math.max(
+    ...probes.map(
+      ({ intervalMs, timeoutMs, failuresBeforeCritical }) =>
+        Math.max(intervalMs, timeoutMs) * Math.max(1, failuresBeforeCritical) + 2 * timeoutMs,
+    ),
+  );
+}
+
+/** What the provider's next sign of life would renew; null for nothing. */
+export function providerWait(state: RegistryState, registration: Registration): Wait | null {
+  const wait = leaseWait(state, registration) ?? checkWait(state, registration);
+  return wait?.kind === "removal" ? null : wait;
+}
+
+export function silenceAt(now: number, state: RegistryState, registration: Registration): Silence | null {
+  const wait = providerWait(state, registration);
+  const silence = wait && silenceBefore(wait, registration);
+  return silence !== null && silence.missedAt <= now ? silence : null;
+}
+
+/** To be called before the sign of life moves a deadline. */
+export function noteSignOfLife(state: RegistryState, registration: Registration): void {
+  const { now } = state;
+  const { heardAt, pauseMs, suspicion, dueAt, instance } = registration;
+  const isUsual = suspicion === null && instance.held === null && now - heardAt <= pauseFactor * pauseMs;
+  const silence =
+    isUsual && now < dueAt ? null : (silenceAt(now, state, registration) ?? failedSilently(instance));
+  // The first pause only shows the client's pace.
+  const isKnown =
+    pauseMs > 0 || suspicion !== null || registration.firstDeadline <= now || hasCriticalCheck(instance);
+  if (silence !== null && isKnown) {
+    registration.lastSilence = { ...silence, endedAt: now };
+    registration.heardSince = now;
+  }
+  if (heardAt >= 0 && now > heardAt) registration.pauseMs = now - heardAt;
+  registration.heardAt = now;
+}
+
+/** A silence that has made a check critical. */
+function failedSilently({ checks }: Instance): Silence | null {
+  const since = checks.find((check) => isFailing(check) && isOnlySilent(check))?.result.since;
+  return since === undefined
+    ? null
+    : { heardAt: since, missedAt: since, isClosed: false, member: null, endedAt: Infinity };
+}
+
+/** Some clients give up their instance in a long silence, and return under a new id. */
+export function noteDeparture(state: RegistryState, registration: Registration): void {
+  const { departures, now } = state;
+  const silence = silenceAt(now, state, registration);
+  if (silence === null) return;
+  departures.set(placeOf(registration.instance), { ...silence, endedAt: now });
+  if (departures.size > departuresMax) departures.delete(departures.keys().next().value!);
+}
+
+/** Its own, or that of an earlier instance of its service at its address. */
+export function lastSilenceOf({ departures }: RegistryState, registration: Registration): Silence | null {
+  const { lastSilence, heardSince, instance } = registration;
+  if (lastSilence !== null || departures.size === 0) return lastSilence;
+  const earlier = departures.get(placeOf(instance));
+  const isSuccessor =
+    earlier !== undefined && earlier.heardAt <= heardSince && heardSince < earlier.endedAt + departureLastsMs;
+  return isSuccessor ? { ...earlier, endedAt: heardSince } : null;
+}
+
+function placeOf({ namespace, service, declared }: Instance): string {
+  return joinNames(namespace, service, addressOf(declared));
+}

@@ -1,0 +1,25 @@
+/** The `expire` commands that a leader would propose, for tests without Raft. */
+
+import { look } from "../../src/cluster/replica/expiry/rule.ts";
+import { isInForce } from "../../src/state/common/versions.ts";
+import type { Expire } from "../../src/state/machine/commands.ts";
+import type { Machine } from "../../src/state/machine/machine.ts";
+
+export function expireAt(registry: Machine, now: number, commandVersion = registry.commandVersion): Expire {
+  if (!isInForce("leaderDecides", { commandVersion })) return { kind: "expire" };
+  const { ends, marks } = look(registry.expiry, now);
+  return { kind: "expire", decisions: { ends, marks } };
+}
+
+export function hasEffect({ decisions }: Expire, { expiry }: Machine, now: number): boolean {
+  if (expiry.hasBacklog) return true;
+  return decisions === undefined
+    ? expiry.isAnythingExpiring(now)
+    : decisions.ends.length + decisions.marks.length > 0;
+}
+
+/** Whether a leader must remove something by this time. */
+export function isAnythingExpiring(registry: Machine, now: number): boolean {
+  const { decisions } = expireAt(registry, now);
+  return decisions === undefined ? registry.expiry.isAnythingExpiring(now) : decisions.ends.length > 0;
+}
