@@ -2,7 +2,7 @@
 
 import type { Json } from "../api/types.ts";
 import { isInForce } from "../state/common/versions.ts";
-import type { HoldInEffect } from "../state/machine/expiry-view.ts";
+import type { HoldInEffect } from "../state/registry/data/holds.ts";
 import type { Core } from "./contract.ts";
 
 /** A search looks at every lease, so all callers within this time share one. */

@@ -4,10 +4,10 @@ import { holdCauses } from "../../base/lib/hold-causes.ts";
 import { isInForce } from "../common/versions.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { currentWindow } from "../registry/data/expiry-window.ts";
-import type { TroubleSpan, Wait } from "../registry/data/holds.ts";
+import type { HoldInEffect, Silence, TroubleSpan, Wait } from "../registry/data/holds.ts";
 import { Registration } from "../registry/data/registration.ts";
 import type { ProtectionWindow } from "../registry/data/service.ts";
-import { lastSilenceOf, providerWait, silenceBefore, type Silence } from "../registry/hearing.ts";
+import { lastSilenceOf, providerWait, silenceBefore } from "../registry/hearing.ts";
 import { connectionSession, isNode, type Instance, type ServiceSettings } from "../registry/model.ts";
 import type { End } from "./commands.ts";
 import { expiring, holdsInEffect } from "./due-version-9.ts";
@@ -50,17 +50,6 @@ export interface ServiceFacts {
   /** Instances that are not down for a check or a lease. */
   readonly alive: number;
 }
-
-export interface HoldInEffect extends TroubleOfNamespace {
-  readonly since: number;
-  /** How many overdue instances it keeps. */
-  readonly instances: number;
-  /** When the last of them leaves, and when at the latest if the trouble goes on. */
-  readonly until: number;
-  readonly latestEnd: number;
-}
-
-type TroubleOfNamespace = Omit<TroubleSpan, "since" | "lastAt">;
 
 export class ExpiryView {
   readonly #stores: Stores;

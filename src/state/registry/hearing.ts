@@ -8,7 +8,7 @@
 
 import { joinNames } from "../../base/lib/names.ts";
 import { isFailing, isProbe } from "./checks.ts";
-import type { Wait } from "./data/holds.ts";
+import type { Silence, Wait } from "./data/holds.ts";
 import type { Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
 import type { Instance } from "./model.ts";
@@ -16,20 +16,7 @@ import { hasCriticalCheck } from "./data/service.ts";
 import { addressOf, isOnlySilent } from "./silence.ts";
 import { checkWait, leaseWait } from "./waits.ts";
 
-/** The provider fell silent at some time between `heardAt` and `missedAt`. */
-export interface Silence {
-  readonly heardAt: number;
-  /** By this time it would have shown a sign of life. */
-  readonly missedAt: number;
-  /** Its connection was closed, so both times are the same. */
-  readonly isClosed: boolean;
-  /** The member that heard it last. */
-  readonly member: string | null;
-  /** Infinity while it lasts. */
-  readonly endedAt: number;
-}
-
-/** A pause that is this much longer than the one before is a silence. Some clients always renew late. */
+/** Only a pause that is this much longer than the one before can be a silence. */
 const pauseFactor = 1.5;
 const departuresMax = 10_000;
 const departureLastsMs = 300_000;
@@ -40,8 +27,8 @@ export function silenceBefore(wait: Wait, { instance, suspicion, pauseMs }: Regi
   const lasting = { isClosed: false, member, endedAt: Infinity };
   if (kind === "probe") return { ...lasting, heardAt: dueAt - probingMs(instance), missedAt: dueAt };
   const heardAt = kind === "connection" ? suspicion!.lastRenewal : wait.heardAt;
-  // Clients renew a lease after a third of its TTL, and a TTL check after up to two thirds.
-  const usualMs = Math.max(ttlMs * (kind === "heartbeat" ? 0.75 : 0.5), pauseFactor * pauseMs);
+  // Clients renew a lease after a third of its TTL, and a TTL check after up to two thirds. Some are always later.
+  const usualMs = Math.max(ttlMs * (kind === "heartbeat" ? 0.75 : 0.5), 1.125 * pauseMs);
   const missedAt = heardAt + Math.floor(Math.min(usualMs, 0.9 * ttlMs));
   if (kind !== "connection" || missedAt <= wait.heardAt) return { ...lasting, heardAt, missedAt };
   return { ...lasting, heardAt: wait.heardAt, missedAt: wait.heardAt, isClosed: true };
@@ -84,7 +71,8 @@ export function noteSignOfLife(state: RegistryState, registration: Registration)
     registration.lastSilence = { ...silence, endedAt: now };
     registration.heardSince = now;
   }
-  if (heardAt >= 0 && now > heardAt) registration.pauseMs = now - heardAt;
+  // Several signs of life in one entry are one.
+  if (heardAt >= 0) registration.pauseMs = now - heardAt || pauseMs || 1;
   registration.heardAt = now;
 }
 

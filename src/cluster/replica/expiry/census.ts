@@ -8,7 +8,7 @@ import { joinNames } from "../../../base/lib/names.ts";
 import { permanentMark } from "../../../base/lib/reserved.ts";
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
 import { isStoppedAgent } from "../../../state/registry/agents.ts";
-import type { Silence } from "../../../state/registry/hearing.ts";
+import type { Silence } from "../../../state/registry/data/holds.ts";
 import { isNode, type Instance } from "../../../state/registry/model.ts";
 import { addressOf } from "../../../state/registry/silence.ts";
 import type { LostTime } from "./lost-time.ts";

@@ -69,16 +69,17 @@ export class Expiry {
     const { core, isLeader } = this.#driver;
     const { registry, base } = this.#applier;
     const nowMs = ports.clock.monotonicMs();
+    // A new leader knows the deadlines only when it has applied the whole log.
+    const isCaughtUp = base.last.term === core.term;
     if (nowMs >= this.#nextTickMs) {
-      this.#nextTickMs = nowMs + settings.raft.tickMs;
+      this.#nextTickMs = isCaughtUp ? nowMs + settings.raft.tickMs : nowMs;
       const seen = this.#ownTrouble.look(nowMs);
       this.#unnoted =
         isLeader && this.#mayHold ? this.#withoutNoted(seen.reduce(withSpan, this.#unnoted)) : [];
       this.#breaks.forgetOld(isLeader ? core.clusterTime(nowMs) : Infinity);
       if (!isLeader) [this.#ends, this.#marks] = [[], []];
     }
-    // A new leader knows the deadlines only when it has applied the whole log.
-    if (base.last.term !== core.term || !this.#proposal.isPossible) return;
+    if (!isCaughtUp || !this.#proposal.isPossible) return;
     const now = core.clusterTime(nowMs);
     const expire = isInForce("leaderDecides", registry)
       ? this.#decide(now, nowMs)

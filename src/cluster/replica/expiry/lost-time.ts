@@ -1,7 +1,6 @@
 /** What Rollcall's own trouble is worth to a silent provider. All times are cluster times. */
 
-import type { TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
-import type { Silence } from "../../../state/registry/hearing.ts";
+import type { Silence, TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
 import type { Hold } from "../../../state/registry/model.ts";
 
 /** After this long, clients have given up their connections and pause between attempts. */

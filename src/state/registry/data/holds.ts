@@ -32,6 +32,27 @@ export interface Wait {
   readonly failsOver?: boolean;
 }
 
+/** The provider fell silent at some time between `heardAt` and `missedAt`. */
+export interface Silence {
+  readonly heardAt: number;
+  /** By this time it would have shown a sign of life. */
+  readonly missedAt: number;
+  /** Its connection was closed, so both times are the same. */
+  readonly isClosed: boolean;
+  /** The member that heard it last. */
+  readonly member: string | null;
+  /** Infinity while it lasts. */
+  readonly endedAt: number;
+}
+
+export interface HoldInEffect extends Omit<TroubleSpan, "lastAt"> {
+  /** How many overdue instances it keeps. */
+  readonly instances: number;
+  /** When the last of them leaves, and when at the latest if the trouble goes on. */
+  readonly until: number;
+  readonly latestEnd: number;
+}
+
 export class Holds extends Recorded {
   override readonly recordKey = "holds";
   isOn = true;

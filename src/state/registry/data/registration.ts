@@ -5,7 +5,7 @@
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import { instanceFields, readInstance } from "../codec.ts";
-import type { Silence } from "../hearing.ts";
+import type { Silence } from "./holds.ts";
 import type { Instance, InstanceKey } from "../model.ts";
 import { Recorded } from "../../common/records.ts";
 import type { ServiceChange } from "./service-change.ts";

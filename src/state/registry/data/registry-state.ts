@@ -3,12 +3,11 @@
 import { DueHeap } from "../../common/due-heap.ts";
 import { SharedState } from "../../common/shared-state.ts";
 import { isInForce } from "../../common/versions.ts";
-import type { Silence } from "../hearing.ts";
 import { deadAddressOf } from "../silence.ts";
 import { Backlog } from "./backlog.ts";
 import { Catalog } from "./catalog.ts";
 import { HistoryBudget } from "./history-budget.ts";
-import { Holds } from "./holds.ts";
+import { Holds, type Silence } from "./holds.ts";
 import { InstanceIndex } from "./instance-index.ts";
 import { isNode, nodeOf, nodesPlace } from "../model.ts";
 import { registryLimits } from "../limits.ts";
