@@ -41,6 +41,7 @@ const longFiles = [
   "links/nacos-versions",
   // Minutes of simulated time, or many random logs.
   "cluster/replica/bad-days",
+  "cluster/replica/ordinary-days",
   "links/simulation",
   "member/probes/holds",
   "member/probes/simulation",

@@ -349,8 +349,8 @@ test.each([
 
 test.each([
   [3, "n2", 7],
-  [3, "n1", 18],
-  [1, "n1", 300],
+  [3, "n1", 12],
+  [1, "n1", 12],
 ])(
   "a silent agent at n1 with %i servers, while %s has trouble, is dead in second %i",
   async (servers, troubled, expected) => {
@@ -358,7 +358,8 @@ test.each([
     await (await start({}, servers)).kill();
     let seconds = 0;
     for (; statuses().includes("pay-web up") && seconds < 400; seconds += 1) {
-      member.commit({ kind: "noteTrouble", cause: "member", member: troubled });
+      const span = { since: member.clusterNow(), lastAt: member.clusterNow() + 1_000, namespace: null };
+      member.commit({ kind: "noteTrouble", cause: "member", member: troubled, span });
       member.advance(1_000);
     }
     expect(seconds).toBe(expected);

@@ -18,8 +18,8 @@ export function hasEffect({ decisions }: Expire, { expiry }: Machine, now: numbe
     : decisions.ends.length + decisions.marks.length > 0;
 }
 
-/** Whether a leader must remove something by this time. */
-export function isAnythingExpiring(registry: Machine, now: number): boolean {
+/** Whether a leader must now remove something that was due by the earlier time. */
+export function isAnythingExpiring(registry: Machine, now: number, dueBy = now): boolean {
   const { decisions } = expireAt(registry, now);
-  return decisions === undefined ? registry.expiry.isAnythingExpiring(now) : decisions.ends.length > 0;
+  return decisions?.ends.some(({ dueAt }) => dueAt <= dueBy) ?? registry.expiry.isAnythingExpiring(dueBy);
 }

@@ -1,10 +1,10 @@
 // Living and dead providers in the simulator. For more seeds: SEED=$RANDOM FUZZ=20 npm run unit -- replica/bad-days
 
-import { describe, expect, test } from "vitest";
+import { describe } from "vitest";
 import { Fleet } from "../../simulation/fleet/fleet.ts";
+import { property } from "../../simulation/fleet/property.ts";
 import { kinds } from "../../simulation/fleet/provider.ts";
 import type { SimMember } from "../../simulation/world/member.ts";
-import { seedsFor } from "../../support/property.ts";
 
 const machines = (count: number): string[] => Array.from({ length: count }, (_, i) => `10.0.0.${i + 1}`);
 const oneMachine = (services: number): string[] => Array<string>(services).fill("10.0.1.1");
@@ -50,20 +50,6 @@ const faults: readonly (readonly [string, number, Fault])[] = [
   ["the leader is frozen", 8_000, ({ leader }) => freeze(leader)],
   ["a follower is cut off", 40_000, cutFollower],
 ];
-
-function violationIn(day: (seed: number) => void, seed: number): string | null {
-  try {
-    day(seed);
-    return null;
-  } catch (error) {
-    return String(error);
-  }
-}
-
-/** Each test has other seeds, and so other kinds of clients. */
-function property(name: string, day: (seed: number) => void): void {
-  test.for(seedsFor(name))(`${name} (seed %i)`, (seed) => expect(violationIn(day, seed)).toBeNull());
-}
 
 describe("the living stay", () => {
   for (const [name, lastsMs, fault] of faults)

@@ -59,6 +59,8 @@ export class Leases {
   #appliedByLeader: Index = 0;
   /** Entries up to this cluster time were appended before a leader could know what is due now. */
   #stampedUnknowing = 0;
+  /** The last cluster time at which everything that was late was held. */
+  #allHeldAt = 0;
 
   constructor(violate: Violate, clocks: LeaseClocks) {
     this.#violate = violate;
@@ -145,9 +147,14 @@ export class Leases {
     if (isNewTurn) this.#stampedUnknowing = by.stampedUpTo;
     const latest = stamp - this.#clocks.lateMaxMs - 1;
     const first = registry.nextDeadline();
-    if (first === null || first > latest || !isAnythingExpiring(registry, latest)) return;
-    // If a hold has kept the first deadline, all that is known is that something had to go by `latest`.
-    const deadline = isAnythingExpiring(registry, first) ? first : latest;
+    if (first === null || first > latest) return;
+    if (!isAnythingExpiring(registry, stamp, latest)) {
+      this.#allHeldAt = stamp;
+      return;
+    }
+    // If a hold keeps the first deadline, all that is known is that something had to go by `latest`.
+    const dueAt = isAnythingExpiring(registry, stamp, first) ? first : latest;
+    const deadline = Math.max(dueAt, this.#allHeldAt);
     const knownAt = Math.max(deadline, this.#stampedUnknowing, this.#knownAt(deadline, by.appliedIndex));
     if (knownAt + this.#clocks.lateMaxMs < stamp)
       this.#violate(

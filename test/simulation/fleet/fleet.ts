@@ -8,7 +8,7 @@ import { optionsFor } from "../options.ts";
 import { Random } from "../random.ts";
 import { Simulation } from "../simulation.ts";
 import type { SimMember } from "../world/member.ts";
-import { kinds, Provider, type Kind } from "./provider.ts";
+import { kinds, Provider, type Kind, type Place } from "./provider.ts";
 
 const lookEveryMs = 50;
 
@@ -18,6 +18,7 @@ export class Fleet {
   readonly providers: Provider[] = [];
   /** How much later than without holds a dead provider may leave. */
   lateMsMax = 500;
+  #deployed = 0;
 
   /** `hosts`: one for each provider. Services have three instances, so their own protection plays no part. */
   constructor(seed: number, hosts: readonly string[], given?: readonly Kind[]) {
@@ -42,12 +43,38 @@ export class Fleet {
     const used = given ?? this.random.shuffled(Object.values(kinds)).slice(this.random.below(5));
     for (const [i, host] of hosts.entries()) {
       const group = Math.floor(i / 3);
-      const place = { kind: used[group % used.length]!, service: `s${group}`, host, port: 1_000 + i };
+      const place = {
+        kind: used[group % used.length]!,
+        namespace: "default",
+        service: `s${group}`,
+        host,
+        port: 1_000 + i,
+      };
       this.providers.push(new Provider(this.world, this.random.fork(), place));
     }
     for (const provider of this.providers) provider.start();
     this.world.time.runFor(500);
     this.pass(this.random.between(30_000, 40_000));
+  }
+
+  /** Starts the providers of one service, each on a machine of its own unless `place` names one. */
+  deploy(count: number, place: Pick<Place, "kind" | "namespace" | "service"> & Partial<Place>): Provider[] {
+    const started = Array.from({ length: count }, () => {
+      const host = `10.1.${this.#deployed >> 8}.${this.#deployed++ & 255}`;
+      return new Provider(this.world, this.random.fork(), { host, port: 80, ...place });
+    });
+    for (const provider of started) provider.start();
+    this.world.time.runFor(200);
+    this.providers.push(...started);
+    return started;
+  }
+
+  /** `withinMs`: how long after now each may still be listed. */
+  kill(providers: readonly Provider[], withinMs: (kind: Kind) => number, { closes = true } = {}): void {
+    for (const provider of providers) {
+      provider.die({ closes });
+      provider.leavesByMs = this.world.time.nowMs + withinMs(provider.kind);
+    }
   }
 
   get leader(): SimMember {
@@ -67,10 +94,10 @@ export class Fleet {
   }
 
   passUntilTheDeadHaveLeft(): void {
-    while (this.providers.some((one) => one.dueMs !== null && this.#isListed(one))) this.pass(1_000);
+    while (this.providers.some((one) => one.dueMs !== null && this.isListed(one))) this.pass(1_000);
   }
 
-  #isListed(provider: Provider): boolean {
+  isListed(provider: Provider): boolean {
     return provider.isListed(this.world.checkers.state.registry);
   }
 
@@ -78,11 +105,14 @@ export class Fleet {
     const { violation, time } = this.world;
     if (violation !== null) throw new Error(`${violation.checker}: ${violation.message}`);
     for (const provider of this.providers) {
-      const { key, kind, dueMs } = provider;
-      const isListed = this.#isListed(provider);
-      if (dueMs === null ? isListed : !isListed || time.nowMs <= dueMs + this.lateMsMax) continue;
+      const { key, kind, dueMs, leavesByMs } = provider;
+      const isListed = this.isListed(provider);
+      if (dueMs === null ? isListed : !isListed || time.nowMs <= (leavesByMs ?? dueMs + this.lateMsMax))
+        continue;
       const what = isListed ? "a dead provider is still listed" : "a living provider was lost";
-      throw new Error(`${what} at ${Math.round(time.nowMs)} ms: ${key.id} ${JSON.stringify(kind)}`);
+      throw new Error(
+        `${what} at ${Math.round(time.nowMs)} ms: ${key.namespace}/${key.service}/${key.id} ${JSON.stringify(kind)}`,
+      );
     }
   }
 }

@@ -4,7 +4,7 @@ import type { Command } from "../../../src/state/machine/commands.ts";
 import type { MachineView } from "../../../src/state/machine/view.ts";
 import { connectionSession, statusOf, type InstanceKey } from "../../../src/state/registry/model.ts";
 import { bytes, put, transaction } from "../../state/keyspace/keys.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { register } from "../../support/commands.ts";
 import type { Random } from "../random.ts";
 import type { Simulation } from "../simulation.ts";
 import type { SimMember } from "../world/member.ts";
@@ -19,6 +19,14 @@ export const kinds = {
 
 export type Kind = (typeof kinds)[keyof typeof kinds];
 
+export interface Place {
+  readonly kind: Kind;
+  readonly namespace: string;
+  readonly service: string;
+  readonly host: string;
+  readonly port: number;
+}
+
 const timeoutMs = 5_000;
 const backoffMsMax = 20_000;
 
@@ -29,22 +37,22 @@ export class Provider {
   isCutOff = false;
   /** When it would leave a healthy cluster without holds. Null while it lives. */
   dueMs: number | null = null;
+  /** Set by a day that allows a dead provider another time than the fleet's. */
+  leavesByMs: number | null = null;
+  readonly port: number;
   readonly #world: Simulation;
   readonly #random: Random;
-  readonly #port: number;
   member: SimMember;
+  /** The only member that it knows. */
+  pinnedTo: SimMember | null = null;
   #heardMs = 0;
   #failures = 0;
 
-  constructor(
-    world: Simulation,
-    random: Random,
-    { kind, service, host, port }: { kind: Kind; service: string; host: string; port: number },
-  ) {
-    this.key = aKey(`${host}:${port}`, service);
+  constructor(world: Simulation, random: Random, { kind, namespace, service, host, port }: Place) {
+    this.key = { namespace, service, id: `${host}:${port}` };
     this.kind = kind;
     this.host = host;
-    this.#port = port;
+    this.port = port;
     this.#world = world;
     this.#random = random;
     this.member = random.pick(world.members());
@@ -67,7 +75,9 @@ export class Provider {
   breakConnection(afterMs = 250): void {
     if (this.kind.by !== "connection") return;
     const command = {
-      ...deregister(this.key.id, this.key.service),
+      kind: "deregister",
+      ...this.key,
+      incarnation: null,
       isDisconnect: true,
       afterMs,
     } as const;
@@ -81,6 +91,13 @@ export class Provider {
     this.#send(this.#renewal(), () => {});
   }
 
+  /** Takes a lock with the lease that announces it. Returns the name of the lock's key. */
+  lock(): string {
+    const name = `${this.#keyName}/lock`;
+    this.#send(transaction([put(name, "", { lease: this.#keyName })]), () => {});
+    return name;
+  }
+
   /** Whether consumers of every protocol get it. */
   isListed(registry: MachineView): boolean {
     const instance = registry.instance(this.key);
@@ -89,12 +106,12 @@ export class Provider {
   }
 
   get #keyName(): string {
-    return `etcd/${this.key.id}`;
+    return `etcd/${this.key.service}/${this.key.id}`;
   }
 
   #registration(): readonly Command[] {
     const { by, ttlMs } = this.kind;
-    const plain = register(this.key.id, { host: this.host, port: this.#port, ttlMs }, this.key.service);
+    const plain = { ...register(this.key.id, { host: this.host, port: this.port, ttlMs }), ...this.key };
     if (by === "lease") return [plain];
     if (by === "connection") return [{ ...plain, session: connectionSession + this.key.id }];
     if (by === "check") {
@@ -145,7 +162,7 @@ export class Provider {
 
   #send(command: Command, done: (ok: boolean) => void): void {
     if (this.isCutOff) return done(false);
-    const member = this.member;
+    const member = (this.member = this.pinnedTo ?? this.member);
     this.#heardMs = this.#world.time.nowMs;
     this.#world.gateway.call<boolean>(
       this.key.id,

@@ -172,7 +172,7 @@ test("the random logs reach every kind of change", { timeout }, () => {
     "suspect: connection N broke",
     "suspect: down: not renewed for N ms, last through nN",
     "expired: down for as long as its health rules keep it, last through nN",
-    "suspect: mass-expiry protection started: too many leases ended at once",
+    "suspect: held (silence): it leaves in N s unless it is heard",
     "expired: its connection broke and did not return within its linger time",
     "replaced: registered by another session",
     "replaced: registered with another declaration",
