@@ -63,10 +63,11 @@ public class Main {
     CountDownLatch connected = new CountDownLatch(1);
     client.getConnectionStateListenable().addListener((unused, state) -> {
       if (state.isConnected()) connected.countDown();
-      if (state == ConnectionState.LOST) System.out.println("gave-up " + id);
+      // After it has reconnected, Curator deletes its own node and creates it again, even in the same session.
+      if (state == ConnectionState.LOST || state == ConnectionState.RECONNECTED) System.out.println("gave-up " + id);
     });
     client.start();
-    // On each connection, Curator deletes a registered provider and creates it again. The start must not count as a loss.
+    // It does so at the first connection too, which must not count as a loss.
     connected.await();
     ServiceInstance<Void> instance = ServiceInstance.<Void>builder()
         .name(service).address(own.getHost()).port(own.getPort()).build();
