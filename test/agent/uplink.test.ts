@@ -7,6 +7,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { RollcallError } from "../../src/base/lib/errors.ts";
 import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
 import { keyRoots } from "../../src/state/keyspace/model.ts";
+import type { Command } from "../../src/state/machine/commands.ts";
 import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
@@ -31,6 +32,11 @@ class Agent extends SimulatedAgent {
     await Promise.allSettled(this.openRequests);
     await super.kill();
   }
+}
+
+function heartbeatOf(node: string): Command {
+  const check = { ...nodesPlace, id: node, incarnation: null, check: "serfHealth" };
+  return { kind: "reportChecks", reports: [{ ...check, outcome: "passing", output: "" }], voters: [] };
 }
 
 async function site() {
@@ -341,10 +347,29 @@ test.each([
     Array.from({ length }, (_, i) => start({ name: `m${i}`, address: `192.0.2.${i}`, services: [shopWeb] })),
   );
   await Promise.all(agents.map((agent) => agent[end]()));
+  for (let i = 0; i < length; i += 1) member.commit(heartbeatOf(`m${i}`));
   member.advance(6_100);
   const held = member.registry.expiry.holdsInEffect(member.clusterNow());
   expect(held).toMatchObject(isCutOff ? [{ cause: "silence", namespace: "default", instances: length }] : []);
   expect(member.registry.instanceCount).toBe(end === "stop" ? 0 : 2 * length);
+});
+
+test("the services of a held agent are marked, and its sessions end within twice its TTL while another is heard", async () => {
+  const { start, member, sessions, ask } = await site();
+  const others = ["m1", "m2"].map((name, i) => start({ name, address: `192.0.2.${10 + i}`, dataDir: null }));
+  const [agent, second, third] = await Promise.all([start(), ...others]);
+  await ask("PUT", "/session/create");
+  await Promise.all([agent, second!, third!].map((one) => one.kill()));
+  for (const node of ["web-1", "m1", "m2"]) member.commit(heartbeatOf(node));
+  member.advance(20_000);
+  expect([member.registry.instance(shopKey)?.held?.isOfNode, sessions()]).toEqual([true, 1]);
+  await start({ name: "m3", address: "192.0.2.20", dataDir: null });
+  for (let second = 0; second < 6; second += 1) {
+    member.advance(1_000);
+    member.commit(heartbeatOf("m3"));
+  }
+  await soon(sessions).toBe(0);
+  expect(statusOf(member.registry.instance(shopKey)!)).toBe("up");
 });
 
 test.each([

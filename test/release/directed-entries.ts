@@ -128,6 +128,18 @@ export function directedEntries(commandVersion: number): readonly RandomEntry[] 
       ),
       ...times(12, () => entry([{ kind: "expire" }], { passMs: 4_000 })),
     ]),
+    leaderDecides: !isInForce("leaderDecides", { commandVersion })
+      ? []
+      : [
+          entry([
+            ...times(9, (i) => register(`r${i}`, { ttlMs: 1_000 }, "released")),
+            ...agentMachine("held", null),
+          ]),
+          ...times(3, () => entry([{ kind: "expire" }], { passMs: 6_100 })),
+          entry([
+            { kind: "releaseHeld", namespace: "default", service: "released", ids: times(9, (i) => `r${i}`) },
+          ]),
+        ],
     severalKeys: [
       entry([grant("etcd/long", 60_000), grant("etcd/short", 1_000)]),
       ...["withdrawn", "expired", "removed"].map((id) =>

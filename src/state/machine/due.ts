@@ -18,20 +18,18 @@ export type Due = { readonly at: number } & (
   | { readonly kind: "keyLease"; readonly lease: KeyLease }
 );
 
-/** All that is due by this time, the earliest first. */
+/** All that is due by this time, in no order. */
 export function dueBy(stores: Stores, now: number): Due[] {
   const { leases, overrideEnds, checkEnds } = stores.state;
   const inHeap = (kind: "override" | "check", heap: DueHeap): Due[] =>
     heap
       .upTo(now)
       .map((slot) => ({ kind, at: heap.timeOf(slot), registration: leases.holderOf(slot) as Registration }));
-  const ofLeases = leases
-    .dueBy(now)
-    .map(leaseDue)
-    .filter((due) => !followsKeys(stores, due));
-  return [...ofLeases, ...inHeap("override", overrideEnds), ...inHeap("check", checkEnds)].sort(
-    (left, right) => left.at - right.at || incarnationOf(left) - incarnationOf(right),
-  );
+  return [
+    ...leases.dueBy(now).map(leaseDue),
+    ...inHeap("override", overrideEnds),
+    ...inHeap("check", checkEnds),
+  ];
 }
 
 export function incarnationOf(due: Due): number {

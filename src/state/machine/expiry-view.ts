@@ -1,17 +1,18 @@
 /** The facts about expiry, for the leader's decisions and for the diagnosis. All times are cluster times. */
 
 import { holdCauses } from "../../base/lib/hold-causes.ts";
+import { mix } from "../common/record-format.ts";
 import { isInForce } from "../common/versions.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { currentWindow } from "../registry/data/expiry-window.ts";
-import type { HoldInEffect, Silence, TroubleSpan, Wait } from "../registry/data/holds.ts";
+import type { Departure, HoldInEffect, Silence, TroubleSpan, Wait } from "../registry/data/holds.ts";
 import { Registration } from "../registry/data/registration.ts";
 import type { ProtectionWindow } from "../registry/data/service.ts";
-import { lastSilenceOf, providerWait, silenceBefore } from "../registry/hearing.ts";
-import { connectionSession, isNode, type Instance, type ServiceSettings } from "../registry/model.ts";
-import type { End } from "./commands.ts";
+import { lastSilenceOf, providerWait, silenceBefore, traitsOf } from "../registry/hearing.ts";
+import { isNode, ownHold, type Instance, type ServiceSettings } from "../registry/model.ts";
+import type { End, Mark } from "./commands.ts";
 import { expiring, holdsInEffect } from "./due-version-9.ts";
-import { dueBy, incarnationOf, providersOf, waitOf, type Due, type Stores } from "./due.ts";
+import { dueBy, followsKeys, incarnationOf, providersOf, waitOf, type Due, type Stores } from "./due.ts";
 
 export interface Provider {
   readonly instance: Instance;
@@ -51,6 +52,10 @@ export interface ServiceFacts {
   readonly alive: number;
 }
 
+/** The leader needs about 15 µs for each deadline, and a whole fleet may be silent. */
+const partSize = 2_000;
+const freshMs = 1_000;
+
 export class ExpiryView {
   readonly #stores: Stores;
 
@@ -78,6 +83,10 @@ export class ExpiryView {
     return histories.isExceeded || !backlog.isEmpty;
   }
 
+  get markCount(): number {
+    return this.#stores.state.held.size;
+  }
+
   get hasMarks(): boolean {
     return this.#stores.state.held.size > 0;
   }
@@ -87,13 +96,33 @@ export class ExpiryView {
     return expiring(this.#stores, now).next().value !== undefined;
   }
 
-  /** The earliest comes first. */
-  overdue(now: number): readonly Overdue[] {
-    return dueBy(this.#stores, now).map((due) => {
+  /** The earliest comes first. Beyond `partSize`, this is the part with this number, and those that have just passed. */
+  overdue(now: number, part = 0): readonly Overdue[] {
+    const dues = this.#partOf(dueBy(this.#stores, now), now, part)
+      .filter((due) => !followsKeys(this.#stores, due))
+      .sort((left, right) => left.at - right.at || incarnationOf(left) - incarnationOf(right));
+    return dues.map((due) => {
       const wait = waitOf(this.#stores, due);
       const providers = this.#endingWith(due, now).map((one) => this.#provider(one, wait));
       const hasLocks = due.kind === "keyLease" && due.lease.keys.size > due.lease.describing.size;
       return { kind: due.kind, incarnation: incarnationOf(due), dueAt: due.at, wait, providers, hasLocks };
+    });
+  }
+
+  /** A service stays in one part if it fits, so that a part needs few siblings. */
+  #partOf(all: readonly Due[], now: number, part: number): readonly Due[] {
+    const parts = Math.ceil(all.length / partSize);
+    if (parts <= 1) return all;
+    let fresh = 0;
+    return all.filter((due) => {
+      if (now - due.at < freshMs && (fresh += 1) <= partSize / 2) return true;
+      const [provider] = providersOf(this.#stores, due);
+      const service = provider && this.#stores.state.catalog.serviceOf(provider.instance);
+      const number = Math.abs(incarnationOf(due));
+      const place = service
+        ? (mix(service.firstRevision) >>> 0) + (number % Math.ceil(service.instanceCount / partSize))
+        : number;
+      return place % parts === part % parts;
     });
   }
 
@@ -107,13 +136,21 @@ export class ExpiryView {
     );
   }
 
-  /** The instances that are marked as held, in no order. */
-  marked(): IteratorObject<Pick<Provider, "instance" | "dueAt"> & { readonly isLingering: boolean }> {
-    return this.#stores.state.held.values().map(({ instance, firstDeadline, suspicion }) => ({
-      instance,
-      dueAt: firstDeadline,
-      isLingering: suspicion?.brokeAt !== undefined,
-    }));
+  namespacesWithMarks(): ReadonlySet<string> {
+    return new Set(this.#stores.state.held.values().map(({ instance }) => instance.namespace));
+  }
+
+  /** The marked instances that owe no sign of life any more, as after a patch of their TTL. */
+  needlessMarks(now: number): readonly Mark[] {
+    const { state, keyspace } = this.#stores;
+    const found: Mark[] = [];
+    for (const { instance, incarnation, firstDeadline, suspicion } of state.held) {
+      if (firstDeadline <= now || ownHold(instance) === null || suspicion?.brokeAt !== undefined) continue;
+      if (keyspace.keysOf(incarnation).some(({ lease }) => (keyspace.lease(lease)?.dueAt ?? Infinity) <= now))
+        continue;
+      found.push({ incarnation, dueAt: firstDeadline, hold: null });
+    }
+    return found;
   }
 
   service(instance: Instance, now: number): ServiceFacts {
@@ -153,14 +190,25 @@ export class ExpiryView {
       .toArray();
   }
 
-  /** The instances that have registered since this time. This looks at every lease. */
-  registeredSince(time: number): readonly Provider[] {
+  /** The providers that have lately left the namespace in silence, thinned out like a sample of this size. */
+  departures(namespace: string, size: number): readonly Departure[] {
+    const step = Math.ceil(Math.max(1, this.instancesIn(namespace) / size));
+    return this.#stores.state.departures
+      .values()
+      .filter(({ instance }) => instance.namespace === namespace)
+      .filter((_, i) => i % step === 0)
+      .toArray();
+  }
+
+  /** The instances that have registered on these hosts since this time. This looks at every lease. */
+  registeredSince(time: number, hosts: ReadonlySet<string>): readonly Provider[] {
     const { leases } = this.#stores.state;
     const found: Provider[] = [];
     for (let slot = 0; slot < leases.slots; slot += 1) {
       const holder = leases.holderOf(slot);
-      if (holder instanceof Registration && holder.heardSince >= time && holder.lastSilence === null)
-        found.push(this.#provider(holder));
+      if (!(holder instanceof Registration) || holder.heardSince < time || holder.lastSilence !== null)
+        continue;
+      if (hosts.has(holder.instance.declared.host)) found.push(this.#provider(holder));
     }
     return found;
   }
@@ -177,20 +225,16 @@ export class ExpiryView {
   }
 
   #provider(registration: Registration, wait = providerWait(this.#stores.state, registration)): Provider {
-    const { instance, firstDeadline, heardAt, heardSince, connection } = registration;
+    const { instance, firstDeadline, heardAt, heardSince } = registration;
     const isRenewed = wait?.kind === "lease" || wait?.kind === "heartbeat";
     return {
       instance,
       dueAt: firstDeadline,
       heardAt: isRenewed ? wait.heardAt : heardAt,
       heardSince,
-      hasRenewed: heardSince < 0 || registration.pauseMs > 0,
       silence: wait && silenceBefore(wait, registration),
       lastSilence: lastSilenceOf(this.#stores.state, registration),
-      isConnection:
-        connection !== 0 ||
-        wait?.kind === "connection" ||
-        instance.session?.startsWith(connectionSession) === true,
+      ...traitsOf(registration),
     };
   }
 

@@ -8,10 +8,10 @@
 
 import { joinNames } from "../../base/lib/names.ts";
 import { isFailing, isProbe } from "./checks.ts";
-import type { Silence, Wait } from "./data/holds.ts";
+import type { Departure, Silence, Wait } from "./data/holds.ts";
 import type { Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
-import type { Instance } from "./model.ts";
+import { connectionSession, type Instance } from "./model.ts";
 import { hasCriticalCheck } from "./data/service.ts";
 import { addressOf, isOnlySilent } from "./silence.ts";
 import { checkWait, leaseWait } from "./waits.ts";
@@ -51,7 +51,7 @@ export function providerWait(state: RegistryState, registration: Registration): 
   return wait?.kind === "removal" ? null : wait;
 }
 
-export function silenceAt(now: number, state: RegistryState, registration: Registration): Silence | null {
+function silenceAt(now: number, state: RegistryState, registration: Registration): Silence | null {
   const wait = providerWait(state, registration);
   const silence = wait && silenceBefore(wait, registration);
   return silence !== null && silence.missedAt <= now ? silence : null;
@@ -84,20 +84,42 @@ function failedSilently({ checks }: Instance): Silence | null {
     : { heardAt: since, missedAt: since, isClosed: false, member: null, endedAt: Infinity };
 }
 
-/** Some clients give up their instance in a long silence, and return under a new id. */
+/** It stays evidence for those that fell silent with it. And some clients return under a new id. */
 export function noteDeparture(state: RegistryState, registration: Registration): void {
   const { departures, now } = state;
+  const { instance } = registration;
   const silence = silenceAt(now, state, registration);
   if (silence === null) return;
-  departures.set(placeOf(registration.instance), { ...silence, endedAt: now });
-  if (departures.size > departuresMax) departures.delete(departures.keys().next().value!);
+  for (const [place, old] of departures) {
+    if (departures.size < departuresMax && now - old.silence.endedAt < departureLastsMs) break;
+    departures.delete(place);
+  }
+  departures.delete(placeOf(instance));
+  departures.set(placeOf(instance), {
+    instance,
+    silence: { ...silence, endedAt: now },
+    ...traitsOf(registration),
+  });
+}
+
+export function traitsOf(registration: Registration): Pick<Departure, "hasRenewed" | "isConnection"> {
+  const { instance, connection, suspicion, heardSince, pauseMs } = registration;
+  const isOfConnection = instance.session?.startsWith(connectionSession) === true;
+  return {
+    hasRenewed: heardSince < 0 || pauseMs > 0,
+    isConnection:
+      connection !== 0 ||
+      isOfConnection ||
+      suspicion?.cause === "presence" ||
+      suspicion?.cause === "disconnect",
+  };
 }
 
 /** Its own, or that of an earlier instance of its service at its address. */
 export function lastSilenceOf({ departures }: RegistryState, registration: Registration): Silence | null {
   const { lastSilence, heardSince, instance } = registration;
   if (lastSilence !== null || departures.size === 0) return lastSilence;
-  const earlier = departures.get(placeOf(instance));
+  const earlier = departures.get(placeOf(instance))?.silence;
   const isSuccessor =
     earlier !== undefined && earlier.heardAt <= heardSince && heardSince < earlier.endedAt + departureLastsMs;
   return isSuccessor ? { ...earlier, endedAt: heardSince } : null;

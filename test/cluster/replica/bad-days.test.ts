@@ -1,6 +1,7 @@
 // Living and dead providers in the simulator. For more seeds: SEED=$RANDOM FUZZ=20 npm run unit -- replica/bad-days
 
 import { describe } from "vitest";
+import { versionBefore } from "../../../src/state/common/versions.ts";
 import { Fleet } from "../../simulation/fleet/fleet.ts";
 import { property } from "../../simulation/fleet/property.ts";
 import { kinds } from "../../simulation/fleet/provider.ts";
@@ -62,6 +63,15 @@ describe("the living stay", () => {
       end();
       fleet.pass(65_000);
       fleet.passUntilTheDeadHaveLeft();
+    });
+
+  for (const [name, lastsMs, fault] of faults)
+    property(`during an upgrade from 1.1.0, while ${name}`, (seed) => {
+      const fleet = new Fleet(seed, machines(30), Object.values(kinds), versionBefore("leaderDecides"));
+      const end = fault(fleet);
+      fleet.pass(lastsMs);
+      end();
+      fleet.pass(65_000);
     });
 
   property("when a balancer restarts, and the followers report it late", (seed) => {

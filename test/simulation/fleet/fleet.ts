@@ -21,12 +21,17 @@ export class Fleet {
   #deployed = 0;
 
   /** `hosts`: one for each provider. Services have three instances, so their own protection plays no part. */
-  constructor(seed: number, hosts: readonly string[], given?: readonly Kind[]) {
+  constructor(
+    seed: number,
+    hosts: readonly string[],
+    given?: readonly Kind[],
+    commandVersion = defaultReplicaSettings.commandVersion,
+  ) {
     this.random = new Random(seed);
     const drawn = optionsFor(seed, { members: this.random.pick([3, 3, 5]), noFaults: true });
     this.world = new Simulation({
       ...drawn,
-      settings: defaultReplicaSettings,
+      settings: { ...defaultReplicaSettings, commandVersion },
       wal: {
         segmentBytesMax: 20_000,
         groupBytesMax: 2 ** 24,

@@ -373,8 +373,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a provider that died alone is held",
     file: "cluster/replica/expiry/census.ts",
-    find: `return this.areWide(silent) &&`,
-    replace: `return silent.size > 0 || this.areWide(silent) &&`,
+    find: `return isWide &&`,
+    replace: `return silent.size > 0 || isWide &&`,
     unitTest: {
       file: "test/cluster/replica/ordinary-days.test.ts",
       only: "died alone, even.*etcd",
@@ -384,8 +384,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "one namespace holds another's dead",
     file: "cluster/replica/expiry/rule.ts",
-    find: `this.#census.ofNamespace(instance.namespace, silence);\n    if (`,
-    replace: `this.#census.ofNamespace("staging", silence);\n    if (`,
+    find: `this.#census.ofNamespace(instance.namespace, silence);\n    // The next`,
+    replace: `this.#census.ofNamespace("staging", silence);\n    // The next`,
     unitTest: {
       file: "test/cluster/replica/ordinary-days.test.ts",
       only: "only another namespace.*etcd",
@@ -460,7 +460,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a held address stays after another service took it",
-    file: "cluster/replica/expiry/census.ts",
+    file: "cluster/replica/expiry/newcomers.ts",
     find: `if (instance.declared.port === 0) return false;`,
     replace: `return false;`,
     unitTest: {
@@ -472,8 +472,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a held provider keeps its lock",
     file: "cluster/replica/expiry/rule.ts",
-    find: `mayHaveLocks: hasLocks ||`,
-    replace: `mayHaveLocks: false ||`,
+    find: `mayHaveLocks = hasLocks ||`,
+    replace: `mayHaveLocks = false ||`,
     unitTest: {
       file: "test/cluster/replica/ordinary-days.test.ts",
       only: "lock passes on.* 0 ms",

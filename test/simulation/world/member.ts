@@ -27,7 +27,6 @@ import { DiskQueue, type DiskQueueHooks } from "./disk-queue.ts";
 import type { Endpoint, SimNetwork } from "./network.ts";
 import { SimProcess } from "./process.ts";
 import { SimRecordStores } from "./record-stores.ts";
-import { commandVersion } from "../../../src/state/common/versions.ts";
 
 export const clusterId = "simulated";
 
@@ -278,7 +277,7 @@ export class SimMember {
         scheduler: process,
         random: this.#random.fork().next,
       },
-      settings: { ...settings, commandVersion: this.isUpgraded ? commandVersion : 1 },
+      settings: { ...settings, commandVersion: this.isUpgraded ? settings.commandVersion : 1 },
       observer: {
         ...silentObserver,
         raft: (event) => this.#hooks.raftEvent(this, event),

@@ -8,9 +8,8 @@ import { joinNames } from "../../../base/lib/names.ts";
 import { permanentMark } from "../../../base/lib/reserved.ts";
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
 import { isStoppedAgent } from "../../../state/registry/agents.ts";
-import type { Silence } from "../../../state/registry/data/holds.ts";
+import type { Departure, Silence } from "../../../state/registry/data/holds.ts";
 import { isNode, type Instance } from "../../../state/registry/model.ts";
-import { addressOf } from "../../../state/registry/silence.ts";
 import type { LostTime } from "./lost-time.ts";
 
 /** A share among this many providers is within 5 points of the namespace's. */
@@ -18,6 +17,9 @@ const sampleSize = 1_000;
 
 /** Above a dead zone of three, and below a lost balancer of two. */
 const wideShare = 0.4;
+
+/** More than the few that restart at once after a crash. */
+const returnedShare = 0.2;
 
 /** Silences that begin this close to each other have begun together. */
 const togetherMs = 3_000;
@@ -39,20 +41,22 @@ export class Machines {
   /** The services of `silent`. Each agent counts as one. */
   readonly services = new Set<string>();
 
-  /** Whether the fault is probably on the way to Rollcall. One machine or one service fails by itself. */
+  /** Whether the fault may be on the way to Rollcall. One machine or one service fails by itself. */
   get haveFallenSilent(): boolean {
     const { silent, services, unbroken } = this;
-    return this.areWide(silent) && silent.size > 1 && (services.size > 1 || unbroken.size === 0);
+    const isWide = silent.size > wideShare * (silent.size + unbroken.size);
+    return isWide && silent.size > 1 && (services.size > 1 || unbroken.size === 0);
   }
 
-  addSilent(instance: Instance): void {
+  /** Whether it certainly was, because the dead do not return. */
+  get areReturning(): boolean {
+    return this.haveFallenSilent && this.returned.size >= Math.max(2, returnedShare * this.silent.size);
+  }
+
+  addSilent(instance: Instance, isBack = false): void {
     this.silent.add(instance.declared.host);
     this.services.add(isNode(instance) ? instance.id : instance.service);
-  }
-
-  /** Whether `some` of them are too many for a few failures. */
-  areWide(some: ReadonlySet<string>): boolean {
-    return some.size > wideShare * (this.silent.size + this.unbroken.size);
+    if (isBack) this.returned.add(instance.declared.host);
   }
 }
 
@@ -64,6 +68,8 @@ export interface NamespaceCount {
   readonly firstHeardAt: number;
 }
 
+type Peer = Omit<Departure, "silence">;
+
 export class Census {
   /** How many providers were looked at. */
   work = 0;
@@ -71,9 +77,9 @@ export class Census {
   readonly #lost: LostTime;
   readonly #now: number;
   readonly #peers = new Map<string, readonly Provider[]>();
+  readonly #departures = new Map<string, readonly Departure[]>();
   readonly #services = new Map<string, ServiceCount>();
   readonly #namespaces = new Map<string, NamespaceCount>();
-  #newcomers: ReadonlyMap<string, readonly Provider[]> | null = null;
 
   constructor(view: ExpiryView, lost: LostTime, now: number) {
     this.#view = view;
@@ -87,7 +93,7 @@ export class Census {
       const count = { interrupted: 0, unbroken: 0, firstHeardAt: Infinity };
       for (const peer of this.#peersOf(name, () => this.#view.siblings(instance).filter(speaksForItself))) {
         const own = this.#silenceOf(peer, silence);
-        const isHeard = own === null ? wasHeard(peer, silence) : own.endedAt <= this.#now;
+        const isHeard = this.#isHeard(peer, own, silence);
         if (own !== null) count.interrupted += 1;
         else if (isHeard) count.unbroken += 1;
         if (isHeard) count.firstHeardAt = Math.min(count.firstHeardAt, heardSince(peer, silence));
@@ -98,54 +104,40 @@ export class Census {
 
   ofNamespace(namespace: string, silence: Silence): NamespaceCount {
     return once(this.#namespaces, `${namespace} ${keyOf(silence)}`, () => {
-      const count = { all: new Machines(), connected: new Machines(), firstHeardAt: Infinity };
       const sample = (): Provider[] => this.#view.sample(namespace, sampleSize).filter(speaksForItsMachine);
       const peers = this.#peersOf(namespace, sample).map(
         (peer) => [peer, this.#silenceOf(peer, silence)] as const,
       );
-      for (const [peer, own] of peers)
-        if (own === null ? wasHeard(peer, silence) : own.endedAt <= this.#now)
-          count.firstHeardAt = Math.min(count.firstHeardAt, heardSince(peer, silence));
+      const firstHeardAt = peers.reduce(
+        (first, [peer, own]) =>
+          this.#isHeard(peer, own, silence) ? Math.min(first, heardSince(peer, silence)) : first,
+        Infinity,
+      );
+      const [all, connected] = [new Machines(), new Machines()];
+      const groupsOf = ({ isConnection }: Peer): Machines[] => (isConnection ? [all, connected] : [all]);
+      const addSilent = (peer: Peer, own: Silence, isBack: boolean): void => {
+        if (!(peer.hasRenewed || peer.isConnection) || this.#lost.failureBehind(own) !== undefined) return;
+        for (const machines of groupsOf(peer)) machines.addSilent(peer.instance, isBack);
+      };
       for (const [peer, own] of peers) {
-        const { declared } = peer.instance;
-        const isUnbroken = own === null && wasHeard(peer, silence) && peer.heardSince <= silence.missedAt;
-        const isSilent =
-          own !== null &&
-          (peer.hasRenewed || peer.isConnection) &&
-          this.#lost.failureBehind(own) === undefined &&
-          (areTogether(own, silence) || count.firstHeardAt === Infinity);
-        for (const machines of peer.isConnection ? [count.all, count.connected] : [count.all]) {
-          if (isUnbroken) machines.unbroken.add(declared.host);
-          if (!isSilent) continue;
-          machines.addSilent(peer.instance);
-          if (own.endedAt <= this.#now) machines.returned.add(declared.host);
-        }
+        if (own !== null && (areTogether(own, silence) || firstHeardAt === Infinity))
+          addSilent(peer, own, own.endedAt <= this.#now);
+        // A provider that has registered since says nothing about that time.
+        else if (own === null && wasHeard(peer, silence) && peer.heardSince <= silence.missedAt)
+          for (const machines of groupsOf(peer)) machines.unbroken.add(peer.instance.declared.host);
       }
-      return count;
+      for (const gone of once(this.#departures, namespace, () =>
+        this.#view.departures(namespace, sampleSize),
+      ))
+        if (areTogether(gone.silence, silence) && speaksForItsMachine(gone))
+          addSilent(gone, gone.silence, false);
+      return { all, connected, firstHeardAt };
     });
   }
 
-  /**
-   * Whether another program runs at the provider's address now. A process that returns under new ids replaces only its
-   * instances of the same service, so that its other services stay until they return too.
-   *
-   * `earliest`: the last sign of life of the provider that has been silent for longest.
-   */
-  isAddressTaken({ instance }: Provider, silence: Silence, earliest: number): boolean {
-    if (instance.declared.port === 0) return false;
-    const address = addressOf(instance.declared);
-    this.#newcomers ??= Map.groupBy(this.#view.registeredSince(earliest), (one) =>
-      addressOf(one.instance.declared),
-    );
-    return (this.#newcomers.get(address) ?? []).some((other) => {
-      const { namespace, service, incarnation } = other.instance;
-      if (incarnation <= instance.incarnation || other.heardSince < silence.heardAt) return false;
-      if (other.heardAt <= silence.missedAt) return false;
-      if (namespace === instance.namespace && service === instance.service) return true;
-      const wasThere = (one: Provider): boolean =>
-        one.instance.incarnation < incarnation && addressOf(one.instance.declared) === address;
-      return other.lastSilence === null && !this.#view.siblings(other.instance).some(wasThere);
-    });
+  /** `own`: the peer's silence. */
+  #isHeard(peer: Provider, own: Silence | null, silence: Silence): boolean {
+    return own === null ? wasHeard(peer, silence) : own.endedAt <= this.#now;
   }
 
   #peersOf(name: string, find: () => readonly Provider[]): readonly Provider[] {
@@ -183,13 +175,13 @@ function areTogether(left: Silence, right: Silence): boolean {
 }
 
 /** The members renew a permanent instance, and an agent that was stopped is expected to be silent. */
-function speaksForItself({ instance }: Provider): boolean {
+function speaksForItself({ instance }: Peer): boolean {
   return !isStoppedAgent(instance) && !instance.declared.metadata.some(([key]) => key === permanentMark[0]);
 }
 
 /** One link renews the copies of many machines. */
-function speaksForItsMachine(provider: Provider): boolean {
-  return speaksForItself(provider) && !isCopy(provider.instance.declared.metadata);
+function speaksForItsMachine(peer: Peer): boolean {
+  return speaksForItself(peer) && !isCopy(peer.instance.declared.metadata);
 }
 
 /** Providers that fell silent within the same second share a count. */

@@ -22,11 +22,8 @@ import { look, type Look } from "./rule.ts";
 /** How often lasting trouble is written to the log. */
 const noteEveryMs = 1_000;
 
-/** The pause between two looks while something is held. A look takes up to 1 ms for 1,000 providers. */
-const pause = { msMin: 100, msMax: 2_000, providersPerMs: 200 };
-
-/** Each mark is an event for the subscribers, so a silent fleet gets its marks over several looks. */
-const marksPerLook = 4 * registryLimits.expiriesPerEntry;
+/** The pause between two looks while something is held. Looks take a fifth of the time at most. */
+const pause = { msMin: 100, msMax: 2_000, workPerMs: 200 };
 
 export class Expiry {
   readonly #options: ReplicaOptions;
@@ -40,6 +37,7 @@ export class Expiry {
   /** The decisions of the last look that have not been proposed yet. */
   #ends: End[] = [];
   #marks: Mark[] = [];
+  #looks = 0;
   #nextTickMs = 0;
   #nextLookMs = 0;
   #nextNoteMs = 0;
@@ -100,7 +98,7 @@ export class Expiry {
   #decide(now: number, nowMs: number): Command | null {
     if (this.#ends.length + this.#marks.length === 0) {
       const found = this.#look(now, nowMs);
-      if (found !== null) [this.#ends, this.#marks] = [[...found.ends], found.marks.slice(0, marksPerLook)];
+      if (found !== null) [this.#ends, this.#marks] = [[...found.ends], [...found.marks]];
     }
     const ends = this.#ends.splice(0, registryLimits.expiriesPerEntry);
     const marks = this.#marks.splice(0, registryLimits.expiriesPerEntry - ends.length);
@@ -114,9 +112,10 @@ export class Expiry {
     const { expiry } = registry;
     if (nowMs < this.#nextLookMs || ((registry.nextDeadline() ?? Infinity) > now && !expiry.hasMarks))
       return null;
-    const found = look(expiry, now, this.#unnoted.reduce(withSpan, expiry.troubles), this.#breaks);
+    const troubles = this.#unnoted.reduce(withSpan, expiry.troubles);
+    const found = look(expiry, now, { troubles, breaks: this.#breaks, number: this.#looks++ });
     const leastMs = found.keepsAny || found.ends.length === 0 ? pause.msMin : 0;
-    this.#nextLookMs = nowMs + Math.min(Math.max(leastMs, found.work / pause.providersPerMs), pause.msMax);
+    this.#nextLookMs = nowMs + Math.min(Math.max(leastMs, found.work / pause.workPerMs), pause.msMax);
     return found;
   }
 

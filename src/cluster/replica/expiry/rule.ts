@@ -8,8 +8,9 @@ import { mostDown } from "../../../state/registry/data/expiry-window.ts";
 import type { Silence, TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
 import { hasCriticalCheck } from "../../../state/registry/data/service.ts";
 import { defaultServiceSettings, ownHold, type Hold, type Instance } from "../../../state/registry/model.ts";
-import { Census, once, type Machines, type ServiceCount } from "./census.ts";
+import { Census, once, type ServiceCount } from "./census.ts";
 import { LostTime, type Delay } from "./lost-time.ts";
+import { Newcomers } from "./newcomers.ts";
 import type { RecentBreaks } from "./recent-breaks.ts";
 
 const longestMs = 300_000;
@@ -30,13 +31,22 @@ export interface Look extends Decisions {
   readonly keepsAny: boolean;
   /** Whether a broken connection waits for the reports of others. */
   readonly isAwaiting: boolean;
-  /** How many providers were looked at. */
+  /** In units of about 1 µs. */
   readonly work: number;
 }
 
-/** `now`: cluster time. `troubles` may be newer than those of the state. */
-export function look(view: ExpiryView, now: number, troubles = view.troubles, breaks?: RecentBreaks): Look {
-  return new Rule(view, now, view.mayHold ? troubles : [], breaks).apply();
+/** What only the leader knows. */
+interface Extras {
+  /** They may be newer than those of the state. */
+  readonly troubles?: readonly TroubleSpan[];
+  readonly breaks?: RecentBreaks;
+  /** Counts the looks. If very many deadlines have passed, each look judges another part. */
+  readonly number?: number;
+}
+
+/** `now`: cluster time. */
+export function look(view: ExpiryView, now: number, extras: Extras = {}): Look {
+  return new Rule(view, now, extras).apply();
 }
 
 /** A provider, and the sign of life that it owes. */
@@ -56,26 +66,22 @@ class Rule {
   readonly #lost: LostTime;
   readonly #census: Census;
   readonly #overdue: readonly Overdue[];
-  readonly #earliest: number;
   readonly #held = new Map<Instance, { readonly provider: Provider; readonly hold: Hold }>();
   /** By service: the expiries of this look, which its window does not have yet. */
   readonly #expiries = new Map<string, number>();
   readonly #awaitedMs = new Map<string, number>();
+  #newcomers: Newcomers | null = null;
   #keysHeardAt: number | null = null;
   #namespacesWithMarks: ReadonlySet<string> | null = null;
 
-  constructor(view: ExpiryView, now: number, troubles: readonly TroubleSpan[], breaks?: RecentBreaks) {
+  constructor(view: ExpiryView, now: number, { troubles = view.troubles, breaks, number }: Extras) {
     this.#view = view;
     this.#now = now;
-    this.#troubles = troubles;
+    this.#troubles = view.mayHold ? troubles : [];
     this.#breaks = breaks;
-    this.#lost = new LostTime(troubles);
+    this.#lost = new LostTime(this.#troubles);
     this.#census = new Census(view, this.#lost, now);
-    this.#overdue = view.overdue(now);
-    this.#earliest = this.#overdue.reduce(
-      (first, { providers: [one] }) => Math.min(first, one?.silence?.heardAt ?? now),
-      now,
-    );
+    this.#overdue = view.overdue(now, number);
   }
 
   apply(): Look {
@@ -83,11 +89,11 @@ class Rule {
     const ends = ready.flatMap((due) => this.#endOf(due) ?? []);
     return {
       ends,
-      marks: this.#marks(),
+      marks: [...this.#newMarks(), ...this.#view.needlessMarks(this.#now)],
       holds: Array.from(this.#held.values(), ({ hold }) => hold),
       keepsAny: ends.length < this.#overdue.length,
       isAwaiting: ready.length < this.#overdue.length,
-      work: 10 * this.#overdue.length + this.#census.work,
+      work: 10 * this.#overdue.length + this.#census.work + this.#view.markCount,
     };
   }
 
@@ -107,16 +113,11 @@ class Rule {
     if (wait.kind === "removal") return this.#isRemovalHeld(wait, providers[0]!) ? null : end;
     if (wait.kind === "lock" || providers.length === 0) return this.#now < this.#lockEnd(wait) ? null : end;
 
+    // A Consul session may end with a check.
+    const mayHaveLocks = hasLocks || kind === "check";
     const cases = providers.map((provider) => {
       const service = this.#view.service(provider.instance, this.#now);
-      // A Consul session may end with a check.
-      return {
-        provider,
-        wait,
-        silence: provider.silence!,
-        service,
-        mayHaveLocks: hasLocks || kind === "check",
-      };
+      return { provider, wait, silence: provider.silence!, service, mayHaveLocks };
     });
     const holds = cases.map((one) => this.#holdOf(one));
     const kept = holds.filter((hold) => hold !== null);
@@ -137,7 +138,7 @@ class Rule {
   /** A critical check may have recovered unheard. No consumer gets its instance, so waiting costs nothing. */
   #isRemovalHeld(wait: Wait, { instance }: Provider): boolean {
     if (!this.#view.mayHold || this.#now >= wait.dueAt + longestMs) return false;
-    this.#namespacesWithMarks ??= new Set(this.#view.marked().map((one) => one.instance.namespace));
+    this.#namespacesWithMarks ??= this.#view.namespacesWithMarks();
     return (
       this.#namespacesWithMarks.has(instance.namespace) || this.#now < this.#lost.delayOf(wait, false).until
     );
@@ -150,13 +151,9 @@ class Rule {
     const isLetGo = silence.missedAt <= this.#view.endedAt;
     const own = this.#forOwnTrouble(one);
     const wide = this.#forNamespace(one);
-    const delay = [wide, own].reduce((left, right) => (right.until > left.until ? right : left));
+    const delay = own.until > wide.until ? own : wide;
     const chosen = this.#now < delay.until ? delay : this.#forService(one);
-    if (
-      isLetGo ||
-      this.#now >= chosen.until ||
-      this.#census.isAddressTaken(provider, silence, this.#earliest)
-    ) {
+    if (isLetGo || this.#now >= chosen.until || this.#isAddressTaken(one)) {
       const name = joinNames(instance.namespace, instance.service);
       if (isProtectable(one)) this.#expiries.set(name, (this.#expiries.get(name) ?? 0) + 1);
       return null;
@@ -168,6 +165,14 @@ class Rule {
     if (chosen.until < (this.#held.get(instance)?.hold.until ?? Infinity))
       this.#held.set(instance, { provider, hold });
     return hold;
+  }
+
+  #isAddressTaken({ provider, silence }: Case): boolean {
+    this.#newcomers ??= new Newcomers(
+      this.#view,
+      this.#overdue.flatMap(({ providers }) => providers),
+    );
+    return this.#newcomers.haveTakenAddressOf(provider, silence);
   }
 
   #forOwnTrouble({ provider, wait }: Case): Delay {
@@ -189,21 +194,12 @@ class Rule {
     if (wait.kind === "probe") return until(this.#areProbesCutOff(one) ? this.#returnsBy(one) : 0);
 
     const { all, connected, firstHeardAt } = this.#census.ofNamespace(instance.namespace, silence);
-    if (
-      this.#lost.failureBehind(silence) !== undefined &&
-      firstHeardAt < Infinity &&
-      !isHeldWithNamespace(instance)
-    )
-      return until(0);
-    // The others that fell silent with it may have left since.
-    const isWide = (machines: Machines): boolean =>
-      isHeldWithNamespace(instance) ? machines.areWide(machines.silent) : machines.haveFallenSilent;
-    // Providers that are back prove a fault of the network. A TTL check has no time to repeat a heartbeat that it lost.
-    const isProven = (machines: Machines): boolean =>
-      machines.returned.size > 1 && machines.areWide(machines.returned);
-    const repeatsBy =
-      wait.kind === "heartbeat" && [all, connected].some(isProven) ? wait.dueAt + wait.ttlMs : 0;
-    return until(Math.max(repeatsBy, [all, connected].some(isWide) ? this.#returnsBy(one) : 0));
+    // The next leader may not know who fell silent with it.
+    const wasWide = isHeldWithNamespace(instance);
+    const isExplained = this.#lost.failureBehind(silence) !== undefined && firstHeardAt < Infinity;
+    const isWide = wasWide || (!isExplained && (all.haveFallenSilent || connected.haveFallenSilent));
+    const retriesBy = all.areReturning || connected.areReturning ? nextAttemptOf(one) : 0;
+    return until(Math.max(retriesBy, isWide ? this.#returnsBy(one) : 0));
   }
 
   /** Each voter probes a sample of the namespace before it reports a silence, and notes if most of that is silent. */
@@ -266,12 +262,11 @@ class Rule {
     const keysHeardAt =
       instance.namespace === "default" ? (this.#keysHeardAt ??= this.#view.keysHeardAt) : -1;
     const heardAt = Math.min(firstHeardAt, keysHeardAt > silence.missedAt ? keysHeardAt : Infinity);
-    const end = Math.max(heardAt, wait.dueAt) + wait.ttlMs;
-    return isHeldWithNamespace(instance) ? Math.min(end, instance.held!.locksUntil) : end;
+    return notLaterThan(ownHold(instance), "locksUntil", Math.max(heardAt, wait.dueAt) + wait.ttlMs);
   }
 
-  /** The marks that are missing, outdated or left over. */
-  #marks(): Mark[] {
+  /** The marks that are missing or outdated. */
+  #newMarks(): Mark[] {
     const marks: Mark[] = [];
     for (const [instance, { provider, hold }] of this.#held) {
       const marked = ownHold(instance);
@@ -283,25 +278,27 @@ class Rule {
       const isDue = isNews || (marked === null && hold.cause === "protection");
       if (isDue) marks.push({ incarnation: instance.incarnation, dueAt: provider.dueAt, hold: shown });
     }
-    const overdue = new Set(
-      this.#overdue.flatMap(({ wait, providers }) => (wait ? providers.map((one) => one.instance) : [])),
-    );
-    for (const { instance, dueAt, isLingering } of this.#view.marked())
-      if (ownHold(instance) !== null && !overdue.has(instance) && !isLingering)
-        marks.push({ incarnation: instance.incarnation, dueAt, hold: null });
     return marks;
   }
+}
+
+/** A lease has time for a second attempt. A TTL check and a closed connection do not. */
+function nextAttemptOf({ wait, silence }: Case): number {
+  if (silence.isClosed) return silence.heardAt + reconnectMs;
+  return wait.kind === "heartbeat" ? wait.dueAt + wait.ttlMs : 0;
 }
 
 function returnsBy({ provider: { instance }, wait, silence }: Case, { firstHeardAt }: ServiceCount): number {
   const staysOpen = silence.isClosed && firstHeardAt <= silence.heardAt;
   const end = firstHeardAt + (staysOpen ? reconnectMs : Math.max(returnMs, wait.ttlMs));
-  // A sibling that was heard may have fallen silent again, and a new leader may not know when it was heard.
-  const promised =
-    isHeldWithNamespace(instance) || ownHold(instance)?.cause === "protection"
-      ? instance.held!.until
-      : Infinity;
-  return Math.min(end, promised, Math.max(silence.heardAt + longestMs, wait.dueAt + returnMs));
+  const latest = Math.max(silence.heardAt + longestMs, wait.dueAt + returnMs);
+  return Math.min(notLaterThan(ownHold(instance), "until", end), latest);
+}
+
+/** The peer that was heard first may have left since, and that must not prolong a hold while others are heard. */
+function notLaterThan(mark: Hold | null, field: "until" | "locksUntil", end: number): number {
+  const isOfPeers = mark !== null && !["slow", "outage", "member"].includes(mark.cause);
+  return isOfPeers && end < Infinity ? Math.min(end, mark[field]) : end;
 }
 
 function isHeldWithNamespace(instance: Instance): boolean {

@@ -4,6 +4,7 @@ import { holdCauses } from "../../../base/lib/hold-causes.ts";
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import { Recorded } from "../../common/records.ts";
 import type { Span, Trouble } from "../commands.ts";
+import type { Instance } from "../model.ts";
 
 /** Part of the state machine: changing one takes a rule. */
 const troubleLimits = { keptMs: 600_000, spans: 1_024 } as const;
@@ -43,6 +44,14 @@ export interface Silence {
   readonly member: string | null;
   /** Infinity while it lasts. */
   readonly endedAt: number;
+}
+
+/** A provider that was silent when it left. Its silence ends at that time. */
+export interface Departure {
+  readonly instance: Instance;
+  readonly silence: Silence;
+  readonly hasRenewed: boolean;
+  readonly isConnection: boolean;
 }
 
 export interface HoldInEffect extends Omit<TroubleSpan, "lastAt"> {

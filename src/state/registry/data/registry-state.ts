@@ -7,7 +7,7 @@ import { deadAddressOf } from "../silence.ts";
 import { Backlog } from "./backlog.ts";
 import { Catalog } from "./catalog.ts";
 import { HistoryBudget } from "./history-budget.ts";
-import { Holds, type Silence } from "./holds.ts";
+import { Holds, type Departure } from "./holds.ts";
 import { InstanceIndex } from "./instance-index.ts";
 import { isNode, nodeOf, nodesPlace } from "../model.ts";
 import { registryLimits } from "../limits.ts";
@@ -34,7 +34,7 @@ export class RegistryState extends SharedState {
   readonly held = new Set<Registration>();
   readonly holds = new Holds();
   /** See `hearing.ts`. */
-  readonly departures = new Map<string, Silence>();
+  readonly departures = new Map<string, Departure>();
   readonly backlog = new Backlog(this.changed);
 
   index(registration: Registration): void {

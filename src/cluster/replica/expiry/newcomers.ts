@@ -1,0 +1,40 @@
+/** Finds the programs that have registered at the addresses of overdue providers. */
+
+import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
+import type { Silence } from "../../../state/registry/data/holds.ts";
+import { addressOf } from "../../../state/registry/silence.ts";
+
+export class Newcomers {
+  readonly #view: ExpiryView;
+  readonly #byAddress: ReadonlyMap<string, readonly Provider[]>;
+
+  constructor(view: ExpiryView, overdue: readonly Provider[]) {
+    const since = overdue.reduce(
+      (first, { silence }) => Math.min(first, silence?.heardAt ?? first),
+      Infinity,
+    );
+    const hosts = new Set(overdue.map(({ instance }) => instance.declared.host));
+    this.#view = view;
+    this.#byAddress = Map.groupBy(view.registeredSince(since, hosts), ({ instance }) =>
+      addressOf(instance.declared),
+    );
+  }
+
+  /**
+   * A process that returns under new ids replaces only its instances of the same service. So its other services on that
+   * port stay until they return too.
+   */
+  haveTakenAddressOf({ instance }: Provider, silence: Silence): boolean {
+    if (instance.declared.port === 0) return false;
+    const address = addressOf(instance.declared);
+    return (this.#byAddress.get(address) ?? []).some((other) => {
+      const { namespace, service, incarnation } = other.instance;
+      const isNewer = incarnation > instance.incarnation && other.heardSince >= silence.heardAt;
+      if (!isNewer || other.heardAt <= silence.missedAt) return false;
+      if (namespace === instance.namespace && service === instance.service) return true;
+      const wasThere = (one: Provider): boolean =>
+        one.instance.incarnation < incarnation && addressOf(one.instance.declared) === address;
+      return other.lastSilence === null && !this.#view.siblings(other.instance).some(wasThere);
+    });
+  }
+}

@@ -1,0 +1,304 @@
+// Single decisions of the rule for holds. `bad-days.test.ts` and `ordinary-days.test.ts` have whole days.
+
+import { expect, test } from "vitest";
+import { look } from "../../../src/cluster/replica/expiry/rule.ts";
+import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
+import type { Trouble } from "../../../src/state/registry/commands.ts";
+import type { ServiceSettings } from "../../../src/state/registry/model.ts";
+import { bytes, put, transaction } from "../../state/keyspace/keys.ts";
+import { anEnvelope, Harness } from "../../state/machine/harness.ts";
+import { aDeclaration, aKey, deregister, register } from "../../support/commands.ts";
+import { expireAt } from "../../support/expiry.ts";
+
+const ttlMs = 10_000;
+
+/** Pods that are named after their service, such as `cart1`. Each has its name as its host, and renews every 3 s. */
+class Shop extends Harness {
+  readonly living = new Set<string>();
+
+  start(...pods: string[]): void {
+    for (const pod of pods) {
+      this.ok(register(pod, { host: pod, ttlMs }, serviceOf(pod)));
+      this.living.add(pod);
+    }
+  }
+
+  silence(...pods: string[]): void {
+    for (const pod of pods) this.living.delete(pod);
+  }
+
+  /** Ends at a whole second. */
+  run(seconds: number): void {
+    for (let i = 0; i < seconds; i += 1) {
+      this.pass(1_000);
+      if (this.now % 3_000 === 0) for (const pod of this.living) this.renew(pod);
+    }
+  }
+
+  renew(pod: string): void {
+    this.do({ kind: "renewOne", ...aKey(pod, serviceOf(pod)), incarnation: null, status: null });
+  }
+
+  trouble(trouble: Trouble, since: number): void {
+    this.ok({ kind: "noteTrouble", ...trouble, span: { since, lastAt: this.now, namespace: null } });
+  }
+
+  heldOf(pod: string) {
+    return this.find(aKey(pod, serviceOf(pod))).held;
+  }
+}
+
+function serviceOf(pod: string): string {
+  return pod.replace(/\d+$/, "");
+}
+
+function pods(service: string, count: number, first = 1): string[] {
+  return Array.from({ length: count }, (_, i) => `${service}${first + i}`);
+}
+
+/** All have last renewed at 6 s, which is now. */
+function shopOf(all: readonly string[], version?: number): Shop {
+  const shop = new Shop(version);
+  shop.start(...all);
+  shop.run(6);
+  return shop;
+}
+
+/** Two services of two, of which nothing is heard any more. Their leases ended 1 s ago. */
+function cutOff(settings: Partial<ServiceSettings> = {}): Shop {
+  const shop = shopOf([...pods("cart", 2), ...pods("pay", 2)]);
+  shop.ok({ kind: "setSettings", namespace: "default", service: "cart", changes: settings });
+  shop.living.clear();
+  shop.run(11);
+  return shop;
+}
+
+test("the example of the README goes as it says", () => {
+  const shop = shopOf([...pods("cart", 6), ...pods("pay", 3), "mail1"]);
+  shop.silence(...pods("cart", 3), ...pods("pay", 2), "mail1");
+  shop.run(10);
+  expect(shop.ids("cart")).toEqual(pods("cart", 3, 4));
+  expect([shop.heldOf("pay1"), shop.heldOf("mail1")]).toMatchObject([
+    { cause: "silence", heardAt: 6_000, until: 66_000 },
+    { cause: "silence", heardAt: 6_000, until: 306_000 },
+  ]);
+  shop.start("mail2");
+  shop.run(5);
+  expect([shop.ids("mail"), shop.ids("pay")]).toEqual([["mail2"], pods("pay", 3)]);
+  shop.start("pay4");
+  shop.run(1);
+  expect(shop.ids("pay")).toEqual(["pay3", "pay4"]);
+});
+
+test("a held instance is marked once, protects its list across a restart, and loses the mark when it is heard", () => {
+  const shop = cutOff();
+  const { revision } = shop.registry;
+  shop.restart();
+  shop.run(100);
+  expect(shop.registry.revision).toBe(revision);
+  expect(shop.registry.service("default", "cart")).toMatchObject({
+    protected: true,
+    instances: { suspect: 2 },
+  });
+  shop.renew("cart1");
+  shop.pass(0);
+  expect([shop.heldOf("cart1"), shop.heldOf("cart2")?.until]).toEqual([null, shop.now + 60_000]);
+  shop.renew("cart2");
+  expect(shop.registry.service("default", "cart")).toMatchObject({
+    protected: false,
+    instances: { suspect: 0 },
+  });
+});
+
+test("in a partial cut, the peers that have left already still count for one that is due later", () => {
+  const shop = shopOf([...pods("cart", 4), ...pods("pay", 4)]);
+  shop.ok(register("mail1", { host: "mail1", ttlMs: 20_000 }, "mail"));
+  shop.run(3);
+  shop.renew("mail1");
+  shop.silence(...pods("cart", 2), ...pods("pay", 2));
+  shop.run(30);
+  expect([shop.ids("cart"), shop.ids("mail")]).toEqual([pods("cart", 2, 3), ["mail1"]]);
+});
+
+test("instances that were registered and never renewed expire on time", () => {
+  const shop = new Shop();
+  shop.start("cart1", "pay1");
+  expect(shop.pass(ttlMs).expired).toBe(2);
+});
+
+test("one service that shrinks is not held, unless nobody in its namespace is heard", () => {
+  const [shrunk, silent] = [2, 3].map((count) => {
+    const shop = shopOf(pods("cart", 3));
+    shop.silence(...pods("cart", count));
+    shop.run(10);
+    return shop.ids("cart");
+  });
+  expect([shrunk, silent]).toEqual([["cart3"], pods("cart", 3)]);
+});
+
+test("clients that always renew late are no evidence for a hold", () => {
+  const shop = new Shop();
+  shop.start(...pods("cart", 9), "pay1", "mail1");
+  for (let round = 0; round < 3; round += 1) {
+    shop.pass(8_000);
+    for (const pod of shop.living) shop.renew(pod);
+    if (round === 1) shop.silence("mail1");
+  }
+  shop.pass(2_000);
+  expect(shop.ids("mail")).toEqual([]);
+});
+
+test.for([
+  [{ protectionMaxExpiredPercent: 100 }, 0],
+  [{ protectionHoldMs: 1_000 }, 0],
+  [{ protectionHoldMs: 2_000 }, 2],
+] as const)("with the settings %o, %i instances are held 1 s after their leases", ([settings, count]) => {
+  expect(cutOff(settings).ids("cart")).toHaveLength(count);
+});
+
+test.for([
+  [{}, 60],
+  [{ protectionHoldMs: 600_000 }, 610],
+] as const)(
+  "with the settings %o, protection keeps half of a shrunk service for %i s",
+  ([changes, seconds]) => {
+    const shop = shopOf(pods("cart", 12));
+    shop.ok({ kind: "setSettings", namespace: "default", service: "cart", changes });
+    shop.silence(...pods("cart", 9));
+    shop.run(seconds - 1);
+    expect(shop.ids("cart")).toHaveLength(6);
+    shop.run(1);
+    expect(shop.ids("cart")).toHaveLength(3);
+  },
+);
+
+test("connections that close while a few of their service stay open are held for 10 s", () => {
+  const shop = new Shop();
+  const all = [...pods("cart", 3), ...pods("pay", 3)];
+  for (const pod of all)
+    shop.ok({ ...register(pod, { host: pod }, serviceOf(pod)), session: `connection:${pod}` });
+  shop.pass(1_000);
+  for (const pod of all.filter((one) => !one.endsWith("3")))
+    shop.ok({ ...deregister(pod, serviceOf(pod)), isDisconnect: true, afterMs: 250 });
+  expect([shop.pass(250).expired, shop.pass(9_749).expired, shop.pass(1).expired]).toEqual([0, 0, 4]);
+});
+
+test("once some of many closed connections are back, the others get 10 s, although half of their service stayed", () => {
+  const shop = new Shop();
+  const connect = (pod: string): unknown =>
+    shop.ok({ ...register(pod, { host: pod }, serviceOf(pod)), session: `connection:${shop.now}` });
+  for (const pod of [...pods("cart", 4), ...pods("pay", 4)]) connect(pod);
+  shop.pass(1_000);
+  for (const pod of [...pods("cart", 2), ...pods("pay", 2)])
+    shop.ok({ ...deregister(pod, serviceOf(pod)), isDisconnect: true, afterMs: 2_000 });
+  shop.pass(1_000);
+  for (const pod of ["cart1", "pay1"]) connect(pod);
+  expect([shop.pass(8_999).expired, shop.pass(1).expired]).toEqual([0, 2]);
+});
+
+test.for([
+  [{ cause: "slow", member: null }, 3, 13],
+  [{ cause: "slow", member: null }, 40, 70],
+  [{ cause: "outage", member: null }, 0, 30],
+  [{ cause: "member", member: "n1" }, 5, 20],
+  [{ cause: "member", member: "n2" }, 5, 10],
+] as const)(
+  "after the trouble %o of %i s, a lone provider leaves in second %i",
+  ([trouble, lasts, leaves]) => {
+    const shop = shopOf(["cart1"]);
+    shop.living.clear();
+    shop.now += lasts * 1_000;
+    shop.trouble(trouble, 6_000);
+    shop.run(leaves - lasts - 1);
+    expect(shop.ids("cart")).toEqual(["cart1"]);
+    shop.run(1);
+    expect(shop.ids("cart")).toEqual([]);
+  },
+);
+
+test("after an outage, a lock passes on within twice its TTL", () => {
+  const shop = new Shop();
+  shop.ok({ kind: "grantLease", id: "l", ttlMs, atEnd: "delete", data: bytes("") });
+  shop.trouble({ cause: "outage", member: null }, 0);
+  shop.run(19);
+  expect(shop.registry.lease("l")).not.toBeNull();
+  shop.run(1);
+  expect(shop.registry.lease("l")).toBeNull();
+});
+
+test("a process that returns under a new id replaces its instance, and keeps its other service on that port", () => {
+  const shop = shopOf(["cart1", "pay1"]);
+  const announce = (service: string, lease: string): void => {
+    shop.ok({ kind: "grantLease", id: lease, ttlMs, atEnd: "delete", data: bytes("") });
+    const instance = { ...aKey(lease, service), declared: aDeclaration({ host: "both" }) };
+    shop.ok(transaction([put(lease, "", { lease, instance })]));
+  };
+  announce("x", "x1");
+  announce("y", "y1");
+  shop.living.clear();
+  shop.run(20);
+  announce("x", "x2");
+  shop.run(3);
+  expect([shop.ids("x"), shop.registry.key("x1"), shop.ids("y")]).toEqual([["x2"], null, ["y1"]]);
+});
+
+test("a team releases the held instances that it names, and no living one", () => {
+  const shop = cutOff();
+  shop.renew("cart2");
+  const command = {
+    kind: "releaseHeld",
+    namespace: "default",
+    service: "cart",
+    ids: pods("cart", 3),
+  } as const;
+  expect(shop.ok(command).released).toEqual(["cart1"]);
+  expect([shop.ids("cart"), shop.ids("pay")]).toEqual([["cart2"], pods("pay", 2)]);
+});
+
+test("a decision is void if a renewal comes before it in the log", () => {
+  const shop = shopOf(["cart1"]);
+  shop.now += ttlMs;
+  const expire = expireAt(shop.registry, shop.now);
+  shop.renew("cart1");
+  shop.now += ttlMs;
+  expect(shop.ok(expire).expired).toBe(0);
+});
+
+test("a mark goes when a patch gives the instance a new TTL", () => {
+  const shop = cutOff();
+  shop.ok({
+    kind: "patch",
+    ...aKey("cart1", "cart"),
+    changes: { ttlMs: 60_000 },
+    incarnation: null,
+    ifRevision: null,
+  });
+  shop.pass(0);
+  expect(shop.heldOf("cart1")).toBeNull();
+});
+
+test("an upgrade during a hold of 1.1.0 removes nothing, not even with an entry that was proposed before it", () => {
+  const shop = shopOf([...pods("cart", 2), ...pods("pay", 2)], versionBefore("leaderDecides"));
+  shop.living.clear();
+  shop.now += ttlMs;
+  shop.ok({ kind: "noteTrouble", cause: "silence", member: null });
+  shop.run(20);
+  shop.restart();
+  shop.version = commandVersion;
+  shop.ok({ kind: "expire" });
+  shop.run(200);
+  expect(shop.registry.instanceCount).toBe(4);
+});
+
+test("a very large silent fleet is judged in parts, which together have every instance", () => {
+  const shop = new Shop();
+  const all = Array.from({ length: 5_000 }, (_, i) =>
+    register(`p${i}`, { host: `h${i}`, ttlMs }, `s${i % 500}`),
+  );
+  shop.entry(...all.map((command) => anEnvelope(command)));
+  shop.now += 3_000;
+  shop.entry(...all.map((command) => anEnvelope(command)));
+  const parts = [0, 1, 2].map((number) => look(shop.registry.expiry, 20_000, { number }).marks);
+  expect(Math.max(...parts.map(({ length }) => length))).toBeLessThan(2_500);
+  expect(new Set(parts.flat().map(({ incarnation }) => incarnation)).size).toBe(all.length);
+});
