@@ -74,18 +74,42 @@ groups:
           action: "See why: rollcall links status {{ $labels.service }}"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/link_incomplete"
       - alert: RollcallExpiryHeld
-        # Every rolling restart has the cause "member". After brief trouble, a hold ends within two minutes.
-        expr: max by (job, cause) (rollcall_expiry_held_seconds{job="rollcall", cause!="member"}) > 0
+        # The cluster's own trouble. Every rolling restart has the cause "member". After brief trouble, a hold ends
+        # within two minutes.
+        expr: max by (job, cause) (rollcall_expiry_held_seconds{job="rollcall", cause=~"outage|slow"}) > 0
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: "Expiry is held (cause: {{ $labels.cause }}) for another {{ $value | humanizeDuration }}, or longer if the trouble lasts. Five minutes after the trouble began, silent providers are removed."
           action: "See why Rollcall cannot hear them, and what to do: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/expiry_held"
+      - alert: RollcallNamespaceHeld
+        # Route it by its namespace. After a scale-down that leaves each service an instance, a hold usually ends sooner.
+        expr: >
+          max by (job, namespace) (label_replace(
+          rollcall_namespace_held_seconds{job="rollcall", cause=~"silence|connections|probes"},
+          "namespace", "$1", "exported_namespace", "(.+)")) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Many providers in the namespace {{ $labels.namespace }} fell silent together. They stay listed for another {{ $value | humanizeDuration }}."
+          action: "If they are dead: rollcall holds release SERVICE -n {{ $labels.namespace }}. If they still run: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/expiry_held"
+      - alert: RollcallProvidersHeld
+        # The same without a namespace to route by: the token does not cover all services, or members of 1.1.0 remain.
+        expr: >
+          max by (job) (rollcall_expiry_held_seconds{job="rollcall", cause=~"silence|connections|probes"}) > 0
+          unless on (job) rollcall_namespace_held_seconds{job="rollcall"}
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Many providers fell silent together. They stay listed for another {{ $value | humanizeDuration }}."
+          action: "See which, and what to do: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/expiry_held"
       - alert: RollcallMassExpiry
         expr: >
           max by (job) (rollcall_problems{job="rollcall", code="service_protected"}) > 0
-          unless on (job) rollcall_expiry_held_seconds{job="rollcall", cause!="member"} > 0
+          unless on (job) rollcall_expiry_held_seconds{job="rollcall", cause=~"outage|slow"} > 0
         for: 1m
         labels: { severity: warning }
         annotations:

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { accessRights } from "../base/lib/access-token.ts";
 import { auditActions } from "../base/lib/audit.ts";
 import { errorCodes } from "../base/lib/errors.ts";
-import { holdCauses } from "../base/lib/hold-causes.ts";
+import { heldCauses, holdCauses } from "../base/lib/hold-causes.ts";
 import type { Code } from "./diagnosis/verdict.ts";
 
 const revision = z
@@ -38,7 +38,7 @@ export const checkState = z
     held: z
       .literal(true)
       .optional()
-      .describe("The check is silent, and mass-expiry protection keeps it from failing."),
+      .describe("The check is silent, and does not fail while its instance is held."),
   })
   .meta({ id: "CheckState" });
 
@@ -66,6 +66,25 @@ const overridable = {
   tags: z.array(z.string()).optional(),
   status: statusName.optional(),
 };
+
+const heldCause = z
+  .enum(heldCauses)
+  .describe("A cause of /v1/holds, or `protection` for the mass-expiry protection of the service.");
+
+const held = z
+  .strictObject({
+    cause: heldCause,
+    member: memberId.optional().describe("For the cause `member`: the member that could not take renewals."),
+    lastHeardAt: time.describe("Its last sign of life."),
+    leavesAt: time.describe(
+      "When it expires or its silent check fails, unless it is heard. This time may still change.",
+    ),
+    withNode: z
+      .literal(true)
+      .optional()
+      .describe("Its Consul node or agent is held, and the instance goes down with that."),
+  })
+  .meta({ id: "Held" });
 
 export const instance = z
   .strictObject({
@@ -95,12 +114,10 @@ export const instance = z
       ),
     revision,
     registeredAt: time,
-    suspect: z
-      .literal(true)
+    suspect: z.literal(true).optional().describe("The instance is held, or its presence connection broke."),
+    held: held
       .optional()
-      .describe(
-        "The instance's lease expired or a check is silent, and mass-expiry protection keeps it; or its presence connection broke.",
-      ),
+      .describe("The instance is overdue, and stays listed because it may still be alive."),
     override: z
       .strictObject({ ...overridable, reason: z.string(), endsInMs: ms.optional() })
       .optional()
@@ -238,9 +255,7 @@ export const discovered = z
     namespace: z.string(),
     service: z.string(),
     revision: z.int().describe("The revision of the service's last change."),
-    protected: z
-      .boolean()
-      .describe("Too many instances expired at once, so protection keeps the others for a while."),
+    protected: z.boolean().describe("The service has held instances, so some of the list may be dead."),
     trafficSplit: trafficSplit.optional(),
     instances: z.array(instance),
   })
@@ -270,6 +285,15 @@ export const services = z
         revision: z.int(),
         instances: counts,
         protected: z.boolean(),
+        held: z
+          .strictObject({
+            instances: z.int(),
+            causes: z.array(heldCause),
+            lastHeardAt: time.describe("The last sign of life of any of them."),
+            leavesAt: time.describe("When the last of them leaves."),
+          })
+          .optional()
+          .describe("Only for a service with held instances."),
         lastInstance: z
           .strictObject({
             id: z.string(),
@@ -311,7 +335,7 @@ const historyEvent = z.strictObject({
   reason: z.string().optional(),
   by: z.string().optional().describe("The name of the token. For a login: `PERSON as TOKEN`."),
   member: memberId.optional(),
-  lastRenewal: time.optional().describe("For an expiry: when the lease was last renewed."),
+  lastRenewal: time.optional().describe("For an expired or suspect instance: when it was last heard."),
 });
 
 export const history = z.strictObject({ events: z.array(historyEvent), next }).meta({ id: "History" });
@@ -387,7 +411,12 @@ export const activity = z
 export const explanation = z
   .strictObject({
     instances: z.array(
-      z.strictObject({ id: z.string(), returned: z.boolean(), reasons: z.array(z.string()) }),
+      z.strictObject({
+        id: z.string(),
+        returned: z.boolean(),
+        reasons: z.array(z.string()),
+        held: held.optional(),
+      }),
     ),
   })
   .meta({ id: "Explanation" });
@@ -400,9 +429,13 @@ export const serviceSettings = z
         .describe("Protection applies to services with at least this many instances."),
       protectionMaxExpiredPercent: z
         .int()
-        .describe("At most this share of a service may expire within a window. 100 turns protection off."),
+        .describe(
+          "At most this share of a service may expire within a window. 100 turns protection off, and the service is then held only for the cluster's own trouble.",
+        ),
       protectionWindowMs: ms,
-      protectionHoldMs: ms.describe("How long protection keeps an instance whose lease has expired."),
+      protectionHoldMs: ms.describe(
+        "How long protection keeps an overdue instance. With the default, it leaves after a minute or its TTL once any instance of the service is heard. Any other value applies exactly. A hold of the namespace lasts no longer than this.",
+      ),
       trafficSplit,
       check: shownServiceCheck.optional(),
     }),
@@ -427,10 +460,23 @@ export const holds = z
         ageMs: ms.describe("Time since the trouble was first seen."),
         endsInMs: ms.describe("Time until it keeps none of them, if the trouble is over."),
         endsInMsMax: ms.describe("Time until it ends, even if the trouble lasts."),
+        namespaces: z
+          .array(z.strictObject({ name: z.string(), instances: z.int(), ageMs: ms, endsInMs: ms }))
+          .optional()
+          .describe(
+            "The same for each namespace that the token may see. Absent while members of 1.1.0 remain: the hold then covers all namespaces.",
+          ),
       }),
     ),
   })
   .meta({ id: "Holds" });
+
+export const released = z
+  .strictObject({
+    released: z.array(z.string()).describe("The ids of the instances that were held, and are released now."),
+    revision,
+  })
+  .meta({ id: "Released" });
 
 const busiest = z
   .strictObject({ name: z.string(), percent: z.int().describe("Its share of all requests.") })

@@ -15,6 +15,7 @@ export type Json<Name extends keyof typeof schemas> = Frozen<z.output<(typeof sc
 type MayLack<Value, Field extends keyof Value> = Omit<Value, Field> & Partial<Pick<Value, Field>>;
 
 export type InstanceJson = Json<"instance">;
+export type HeldJson = NonNullable<InstanceJson["held"]>;
 export type CheckState = Json<"checkState">;
 export type ServiceJson = Json<"services">["services"][number];
 export type HistoryEventJson = Json<"history">["events"][number];

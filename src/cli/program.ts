@@ -182,7 +182,7 @@ const occasional: Groups = {
       load: () => import("./commands/transfer.ts"),
     },
     holds: {
-      summary: "shows why expiry is held, ends a hold, or turns holds off",
+      summary: "shows why expiry is held, releases held instances, or turns holds off",
       ignores: ["namespace"],
       load: () => import("./commands/holds.ts"),
     },
@@ -363,7 +363,9 @@ function buildProgram(): Command {
 
 /** Only a warning, because an alias or a script may give the same flags to every command. */
 function warnOfIgnoredOptions(program: Command): void {
-  const [name = ""] = program.args;
+  const [name = "", verb] = program.args;
+  // Of the commands for holds, only this one is about a namespace.
+  if (name === "holds" && verb === "release") return;
   for (const option of entries.get(name)?.ignores ?? [])
     if (program.getOptionValueSource(option) === "cli")
       note(`warning: --${option} has no effect on ${name}.`);

@@ -28,8 +28,21 @@ export interface Instance {
   readonly revision: number;
   /** RFC 3339, UTC. */
   readonly registeredAt: string;
-  /** Still listed, but its lease has run out or its connection has broken. */
+  /** Still listed, but it is held or its connection has broken. */
   readonly suspect?: boolean;
+  /** It is overdue, and stays listed because it may still be alive. */
+  readonly held?: {
+    /** Such as `outage`, `silence` or `protection`. */
+    readonly cause: string;
+    /** For the cause `member`: the member that could not take renewals. */
+    readonly member?: string;
+    /** RFC 3339, UTC. */
+    readonly lastHeardAt: string;
+    /** When it expires or its silent check fails, unless it is heard. RFC 3339, UTC. */
+    readonly leavesAt: string;
+    /** Its Consul node or agent is held, and the instance goes down with that. */
+    readonly withNode?: true;
+  };
   /** Why the status is not the declared one: a drain, a health check, or its node. */
   readonly statusReason?: string;
   /** False if it has no lease. */
@@ -53,7 +66,7 @@ export interface CheckState {
   readonly member?: string;
   /** Members whose probes get no response. */
   readonly silentFor?: readonly string[];
-  /** Mass-expiry protection keeps the silent check from failing. */
+  /** The check is silent, and does not fail while its instance is held. */
   readonly held?: true;
 }
 
@@ -196,7 +209,7 @@ export interface ServiceList {
   readonly service: string;
   /** The revision of the service's last change. */
   readonly revision: number;
-  /** True while mass-expiry protection holds instances that would have expired. */
+  /** True while the service has held instances. */
   readonly protected: boolean;
   readonly trafficSplit?: TrafficSplitJson;
   readonly instances: readonly Instance[];
@@ -225,7 +238,7 @@ export type WatchEvent =
       readonly reason: "deregistered" | "expired";
     }
   | {
-      /** Mass-expiry protection of a service began or ended, or its settings have changed. */
+      /** A service became protected or is no longer protected, or its settings have changed. */
       readonly type: "service";
       readonly revision: number;
       readonly namespace: string;

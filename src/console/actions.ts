@@ -8,6 +8,7 @@ import { instancePath, servicePath } from "../client/paths.ts";
 import type { AccessRight } from "../base/lib/access-token.ts";
 import { isDrainable, registersAgain, remarkOn } from "../api/diagnosis/service.ts";
 import { rollcall } from "../base/lib/own-command.ts";
+import { releasedMax } from "../base/lib/hold-causes.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { writeInstance, writeName } from "../base/lib/written-names.ts";
 
@@ -47,11 +48,13 @@ export interface Action {
  * while unknown.
  */
 export function actionsFor(instance: InstanceJson, leftMs: number | null): readonly Action[] {
-  const { status, statusReason, override } = instance;
+  const { namespace, service, id, status, statusReason, override } = instance;
+  const first = isReleasable(instance) ? [release({ namespace, name: service }, [id], "named")] : [];
   // An override decides, so draining would change nothing.
   if (override?.status !== undefined)
-    return [endOverride(instance), changeWeight(instance), deregister(instance, leftMs)];
+    return [...first, endOverride(instance), changeWeight(instance), deregister(instance, leftMs)];
   return [
+    ...first,
     status === "draining" || (status === "down" && statusReason === undefined)
       ? undrain(instance)
       : drain(instance),
@@ -140,6 +143,37 @@ function deregister(instance: InstanceJson, leftMs: number | null): Action {
     right: "write",
     calls: () => [{ method: "DELETE", path: instancePath(instance) }],
     command: () => ["deregister", ...nameOf(instance)],
+  };
+}
+
+export function isReleasable({ held }: InstanceJson): boolean {
+  return held !== undefined && held.withNode !== true;
+}
+
+/** `which`: whether the command names the ids, or they are all the held instances of the service. */
+export function release(
+  { namespace, name }: { readonly namespace: string; readonly name: string },
+  ids: readonly string[],
+  which: "named" | "all",
+): Action {
+  const path = `${servicePath(namespace, name)}/release`;
+  return {
+    title: "Release",
+    meaning: `Clients no longer find ${ids.length === 1 ? "this held instance" : `these ${ids.length} held instances`}. Release only instances that you know are dead. An instance that has been heard meanwhile stays.`,
+    fields: [],
+    right: "write",
+    calls: () =>
+      Array.from({ length: Math.ceil(ids.length / releasedMax) }, (_, i) => ({
+        method: "POST",
+        path,
+        body: { ids: ids.slice(i * releasedMax, (i + 1) * releasedMax) },
+      })),
+    command: () => [
+      "holds",
+      "release",
+      ...[name, ...(which === "named" ? ids : [])].map(writeName),
+      ...(namespace === "default" ? [] : ["-n", namespace]),
+    ],
   };
 }
 

@@ -7,7 +7,7 @@ import { Mark } from "./marks.tsx";
 
 export function Banner({ app }: { readonly app: App }) {
   const { cluster, trouble } = app.live;
-  const verdict = problemsOfCluster(app.live).find(isForBanner);
+  const verdict = problemsOfCluster(app.live).find((one) => isForBanner(one, app.route.namespace));
   // The login page says how to get access.
   const isRefused = trouble !== null && isPersistent(trouble) && trouble.error.code !== "unauthenticated";
   if (verdict === undefined && !isRefused) return <div role="status" />;

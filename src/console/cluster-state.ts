@@ -41,9 +41,11 @@ export function isPersistent({ sinceMs }: Trouble): boolean {
   return Date.now() - sinceMs > patienceMs;
 }
 
-/** These concern everything that is shown, so the banner of every page has them. */
-export function isForBanner(verdict: Verdict): boolean {
-  return isOutage(verdict) || verdict.code === "expiry_held";
+/** These concern everything that is shown of the namespace, so the banner of every page has them. */
+export function isForBanner(verdict: Verdict, namespace: string): boolean {
+  return (
+    isOutage(verdict) || (verdict.code === "expiry_held" && (verdict.namespace ?? namespace) === namespace)
+  );
 }
 
 export function isOutage({ code }: Verdict): boolean {

@@ -1,6 +1,7 @@
 /** One event of a service or an instance, in a line. */
 
 import type { ComponentChildren } from "preact";
+import { reasonInWords } from "../api/diagnosis/held.ts";
 import type { HistoryEventJson } from "../api/types.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import { Mark, type Sign } from "./marks.tsx";
@@ -12,7 +13,7 @@ export function EventRow(props: {
   readonly children: ComponentChildren;
 }) {
   const { event, time, children } = props;
-  const { at, id, reason, by } = event;
+  const { at, id, by } = event;
   return (
     <li>
       <time dateTime={at} title={new Date(at).toLocaleString()}>
@@ -21,7 +22,9 @@ export function EventRow(props: {
       <Mark sign={signOf(event)} />
       <span>
         <strong>{children}</strong> {id === undefined ? "changed" : wordOf(event).toLowerCase()}
-        <span class="quiet">{[reason, by && `by ${by}`].filter(Boolean).map((why) => `, ${why}`)}</span>
+        <span class="quiet">
+          {[reasonInWords(event), by && `by ${by}`].filter(Boolean).map((why) => `, ${why}`)}
+        </span>
       </span>
     </li>
   );
@@ -51,7 +54,7 @@ const words: Readonly<Record<string, string>> = {
   status: "Changed its status",
   deregistered: "Deregistered",
   expired: "Expired",
-  suspect: "Stopped renewing, and is kept",
+  suspect: "Fell silent, and stays listed",
   recovered: "Renews again",
   override: "Was overridden by an operator",
   settings: "Had its settings changed",

@@ -1,6 +1,7 @@
 /** The instances of a service or of a machine, the worst first. A row opens the instance's dialog. */
 
 import { useMemo, useState } from "preact/hooks";
+import { leavesInWords } from "../api/diagnosis/held.ts";
 import { remarkOn } from "../api/diagnosis/service.ts";
 import type { InstanceJson, Json } from "../api/types.ts";
 import { hostAndPort } from "../base/lib/host-and-port.ts";
@@ -109,11 +110,12 @@ function Row(props: {
 }
 
 function Lease({ instance, leftMs }: { readonly instance: InstanceJson; readonly leftMs: number | null }) {
-  const { ttlMs, heartbeats, suspect, checks = [] } = instance;
+  const { ttlMs, heartbeats, suspect, held, checks = [] } = instance;
+  if (held !== undefined) return <span class="lease">{leavesInWords(held, Date.now())}</span>;
   if (heartbeats === false) return <span class="lease">{checksInShort(checks)}</span>;
   if (leftMs === null) return <span class="lease" />;
   // The lease has ended, and `leftMs` is how much longer the instance is kept.
-  if (suspect === true && !checks.some(({ held }) => held))
+  if (suspect === true && !checks.some((check) => check.held))
     return <span class="lease">kept for {timeInWords(leftMs)}</span>;
   const share = Math.min(1, leftMs / ttlMs);
   return (
@@ -165,7 +167,7 @@ function Facts({
   return (
     <>
       <p class="state">
-        <Mark sign={sign} /> {remark === "" ? word : `${word}: ${remark}`}
+        <Mark sign={sign} /> {remark === "" ? word : instance.held ? remark : `${word}: ${remark}`}
         {status !== "up" && ". Clients do not find it."}
       </p>
       <Checks checks={checks} />

@@ -39,7 +39,8 @@ export interface State {
   readonly word: string;
 }
 
-export function stateOfInstance({ status, suspect, override }: InstanceJson): State {
+export function stateOfInstance({ status, suspect, held, override }: InstanceJson): State {
+  if (held !== undefined) return { sign: "suspect", word: "held" };
   if (suspect === true) return { sign: "suspect", word: "suspect" };
   if (override?.status === "down") return { sign: "paused", word: "out of service" };
   if (status === "down") return { sign: "gone", word: "down" };

@@ -3,7 +3,8 @@
  * changes it, and the pages read it.
  */
 
-import type { InstanceJson, Json, ServiceJson } from "../api/types.ts";
+import { heldAmong } from "../api/diagnosis/held.ts";
+import type { HeldJson, InstanceJson, Json, ServiceJson } from "../api/types.ts";
 import { healthOf, isStopped, problemsOfService, type Health } from "../api/diagnosis/service.ts";
 import { isTrouble, type Verdict } from "../api/diagnosis/verdict.ts";
 import { noInstances } from "../base/lib/instance-counts.ts";
@@ -24,7 +25,7 @@ export class Service {
   readonly instances = new Map<string, InstanceJson>();
   /** The revision of the last change. */
   revision = 0;
-  /** Whether mass-expiry protection holds instances that have stopped renewing. */
+  /** Whether it has held instances. */
   isProtected = false;
   /** The instance that left last, if this page knows of one. */
   lastInstance: ServiceJson["lastInstance"];
@@ -46,29 +47,30 @@ export class Service {
   }
 
   get health(): Health {
-    const health = healthOf(this.#facts);
+    const health = healthOf(this.facts);
     return health === "up" && this.counts.overridden > 0 ? "partial" : health;
   }
 
   get problems(): readonly Verdict[] {
-    return problemsOfService(this.#facts, Date.now());
+    return problemsOfService(this.facts, Date.now());
   }
 
   get isStopped(): boolean {
-    return isStopped(this.#facts);
+    return isStopped(this.facts);
   }
 
   get needsAttention(): boolean {
     return this.problems.some(isTrouble);
   }
 
-  get #facts(): ServiceJson {
+  get facts(): ServiceJson {
     const { namespace, name, revision, isProtected, counts: instances, lastInstance } = this;
     return {
       namespace,
       name,
       revision,
       protected: isProtected,
+      held: instances.held,
       instances,
       lastInstance: instances.total === 0 ? lastInstance : undefined,
     };
@@ -78,6 +80,7 @@ export class Service {
 export type Counts = ServiceJson["instances"] & {
   readonly outOfService: number;
   readonly overridden: number;
+  readonly held: ServiceJson["held"];
   readonly versions: readonly string[];
   readonly zones: readonly string[];
 };
@@ -86,16 +89,23 @@ export function count(instances: Iterable<InstanceJson>): Counts {
   const counts = { ...noInstances(), overridden: 0 };
   const versions = new Set<string>();
   const zones = new Set<string>();
-  for (const { status, suspect, override, version, zone } of instances) {
+  const marks: HeldJson[] = [];
+  for (const { status, suspect, held, override, version, zone } of instances) {
     counts.total += 1;
     counts[status] += 1;
     if (suspect === true) counts.suspect += 1;
+    if (held !== undefined) marks.push(held);
     if (override !== undefined) counts.overridden += 1;
     if (override?.status === "down") counts.outOfService += 1;
     if (version != null) versions.add(version);
     if (zone != null) zones.add(zone);
   }
-  return { ...counts, versions: [...versions].toSorted(), zones: [...zones].toSorted() };
+  return {
+    ...counts,
+    held: heldAmong(marks),
+    versions: [...versions].toSorted(),
+    zones: [...zones].toSorted(),
+  };
 }
 
 /** Departures are remembered up to this number. */

@@ -39,7 +39,15 @@ function Labels({ names }: { readonly names: readonly string[] }) {
 
 export function remarksOn(counts: Counts): string {
   const { suspect, starting, draining, outOfService } = counts;
-  const numbers = { down: failingOf(counts), suspect, starting, draining, "out of service": outOfService };
+  const held = counts.held?.instances ?? 0;
+  const numbers = {
+    down: failingOf(counts),
+    held,
+    suspect: suspect - held,
+    starting,
+    draining,
+    "out of service": outOfService,
+  };
   const remarks = Object.entries(numbers).filter(([, number]) => number > 0);
   return remarks.map(([word, number]) => `${number} ${word}`).join(", ");
 }

@@ -1,6 +1,7 @@
-/** Logs one line when expiry begins to be held, and one when that ends. */
+/** Logs one line when expiry begins to be held, and one when that ends: for the cluster, and for each namespace. */
 
-import { causesInWords, totalOf } from "../api/diagnosis/holds.ts";
+import { causesInWords } from "../api/diagnosis/held.ts";
+import { groupsOf, totalOf } from "../api/diagnosis/holds.ts";
 import type { Json } from "../api/types.ts";
 import type { Logger } from "../base/observability/logger.ts";
 
@@ -11,25 +12,36 @@ const emptyChecksMax = 5;
 
 export class HoldLog {
   readonly #logger: Logger;
-  #held: { instancesMax: number; emptyChecks: number } | null = null;
+  /** By namespace; null for the cluster. */
+  readonly #held = new Map<string | null, { instancesMax: number; emptyChecks: number }>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
   check({ holds }: Json<"holds">): void {
-    const held = this.#held;
-    if (holds.length > 0) {
-      const { instances, endsInMs, endsInMsMax } = totalOf(holds);
-      this.#held = { instancesMax: Math.max(held?.instancesMax ?? 0, instances), emptyChecks: 0 };
-      if (held === null)
-        this.#logger.warn(
-          { reason: causesInWords(holds), instances, endsInMs, endsInMsMax },
-          "expiry is held",
-        );
-    } else if (held !== null && (held.emptyChecks += 1) >= emptyChecksMax) {
-      this.#held = null;
-      this.#logger.info({ instancesMax: held.instancesMax }, "expiry is no longer held");
+    for (const held of this.#held.values()) held.emptyChecks += 1;
+    for (const { namespace, holds: own } of groupsOf(holds)) {
+      const { instances, endsInMs, endsInMsMax } = totalOf(own);
+      const held = this.#held.get(namespace);
+      this.#held.set(namespace, {
+        instancesMax: Math.max(held?.instancesMax ?? 0, instances),
+        emptyChecks: 0,
+      });
+      if (held !== undefined) continue;
+      const reason = causesInWords(own);
+      this.#logger.warn(
+        { ...(namespace !== null && { namespace }), reason, instances, endsInMs, endsInMsMax },
+        "expiry is held",
+      );
+    }
+    for (const [namespace, { instancesMax, emptyChecks }] of this.#held) {
+      if (emptyChecks < emptyChecksMax) continue;
+      this.#held.delete(namespace);
+      this.#logger.info(
+        { ...(namespace !== null && { namespace }), instancesMax },
+        "expiry is no longer held",
+      );
     }
   }
 }

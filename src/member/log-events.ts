@@ -53,8 +53,8 @@ export class LogEvents implements ReplicaObserver {
   #listenerFailedAtMs = -Infinity;
   /** Disk failures that have not ended yet, by part. */
   readonly #failures = new Map<string, StorageFailure["kind"]>();
-  /** Services under expiry protection, as namespace/service. */
-  readonly #protected = new Set<string>();
+  /** Protected services, as namespace/service. `HoldLog` reports those that a hold keeps, in one line for all. */
+  readonly #protected = new Map<string, "protection" | "hold">();
 
   constructor(options: {
     readonly id: NodeId;
@@ -111,7 +111,9 @@ export class LogEvents implements ReplicaObserver {
   }
 
   registryEvents(events: readonly RegistryEvent[], isReplay: boolean): void {
-    for (const event of events) if (event.type === "service") this.#protectionChanged(event, isReplay);
+    for (const event of events)
+      if (event.type === "put") this.#markChanged(event, isReplay);
+      else if (event.type === "service") this.#protectionChanged(event, isReplay);
     // A log line carries the time of writing, and a counter begins at 0 with the process. So both would report
     // the past as news.
     if (isReplay) return;
@@ -276,17 +278,39 @@ export class LogEvents implements ReplicaObserver {
     );
   }
 
+  /** The mark of an instance comes before the event of its service, and says why the service is protected. */
+  #markChanged({ instance, revision }: Extract<RegistryEvent, { type: "put" }>, isReplay: boolean): void {
+    const { namespace, service, held } = instance;
+    if (held === null) return;
+    const name = `${namespace}/${service}`;
+    if (held.cause === "protection" && !held.isOfNode)
+      this.#protectionStarted({ namespace, service, revision }, isReplay);
+    else if (!this.#protected.has(name)) this.#protected.set(name, "hold");
+  }
+
   #protectionChanged(event: Extract<RegistryEvent, { type: "service" }>, isReplay: boolean): void {
     const { namespace, service, revision } = event;
     const name = `${namespace}/${service}`;
-    if (event.protected === this.#protected.has(name)) return;
-    if (event.protected) this.#protected.add(name);
-    else this.#protected.delete(name);
     const about = { namespace, service, revision };
-    if (isReplay) return;
-    if (event.protected)
+    const known = this.#protected.get(name);
+    if (event.protected) {
+      // Before the rule `leaderDecides`, protection marks no instance.
+      if (known === undefined) this.#protectionStarted(about, isReplay);
+      return;
+    }
+    this.#protected.delete(name);
+    if (known === "protection" && !isReplay) this.#logger.info(about, "mass-expiry protection ended");
+  }
+
+  #protectionStarted(
+    about: { namespace: string; service: string; revision: number },
+    isReplay: boolean,
+  ): void {
+    const name = `${about.namespace}/${about.service}`;
+    if (this.#protected.get(name) === "protection") return;
+    this.#protected.set(name, "protection");
+    if (!isReplay)
       this.#logger.warn(about, "mass-expiry protection started: overdue instances stay listed as suspect");
-    else this.#logger.info(about, "mass-expiry protection ended");
   }
 
   #healed(part: "log" | "snapshot"): void {

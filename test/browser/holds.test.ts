@@ -5,7 +5,7 @@ import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.t
 useBrowser();
 const getCluster = TestCluster.forFile({ flags: steadyLeader });
 
-test("when the whole fleet goes silent, the console and the log say that expiry is held", async (context) => {
+test("when the whole fleet goes silent, the console marks the held instances and releases them", async (context) => {
   const page = await openPage(context);
   const cluster = getCluster();
   const member = cluster.member("n1");
@@ -18,11 +18,27 @@ test("when the whole fleet goes silent, the console and the log say that expiry 
       }),
     ),
   );
+  // Only providers that have renewed count as fallen silent.
+  await Promise.all(
+    Array.from({ length: 12 }, (_, i) =>
+      cluster.request(member, "POST", `/v1/services/s${i % 4}/instances/i${i}/renew`),
+    ),
+  );
   await page.goto(member.clientUrl);
-  await expectShown(page.getByText(/Expiry is held, because .* 12 overdue instances/));
-  await expectShown(page.getByRole("heading", { name: "Some listed instances may be gone" }));
+  await expectShown(page.getByText(/Expiry is held in the namespace default, .* 12 overdue instances/));
+  await expectShown(page.getByRole("heading", { name: "4 of 4 services need attention" }));
   await expectAccessible(page);
   await expect.poll(() => member.log, { timeout: 10_000 }).toContain("expiry is held");
+  expect(member.log).not.toContain("mass-expiry");
+
+  await page.getByRole("link", { name: /s0/ }).click();
+  await expectShown(page.getByRole("button", { name: /i0.*held \(silence\): last heard .* ago, leaves in/ }));
+  await page.getByRole("button", { name: "Release 3 held instances" }).click();
+  await expectAccessible(page);
+  await page.getByRole("button", { name: "Release", exact: true }).click();
+  await expectShown(page.getByText(/^Done after/));
+  expect((await cluster.request(member, "GET", "/v1/services/s0/instances")).body["instances"]).toEqual([]);
+
   await cluster.request(member, "POST", "/v1/holds/off");
   await page.goto(`${member.clientUrl}/#/cluster`);
   await expectShown(page.getByText("Holds are off"));

@@ -310,7 +310,7 @@ test("doctor finds protected services and overridden instances, and ends with st
   const { status, printed } = await rollcall("doctor", "-s", url);
   expect(status).toBe(1);
   expect(printed).toContain(
-    "pay is under mass-expiry protection: 3 of its 3 instances stopped renewing at once",
+    "pay has 3 held instances of 3, because too many instances of the service fell silent at once",
   );
   expect(printed).toContain("a6 of pay is up with weight 0");
   expect(printed).toMatch(/Manual: http:\S+\/#\/manual\/troubleshooting\/service_protected\n/);

@@ -122,6 +122,12 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [["web"], schemas.serviceSettings],
     [["web", "--hold", "1m"], schemas.serviceSettings],
   ],
+  holds: [
+    [["end"], schemas.holds],
+    [["show"], schemas.holds],
+    [["on"], schemas.holds],
+    [["release", "web"], schemas.released.pick({ released: true })],
+  ],
   deregister: [
     [["web", "a1"], schemas.deregistered],
     [["web", "a2"], schemas.deregistered],
@@ -203,11 +209,6 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [["set", "--read", "services"], schemas.anonymousGrants],
     [["show"], schemas.anonymousGrants],
     [["close"], schemas.anonymousGrants],
-  ],
-  holds: [
-    [["end"], schemas.holds],
-    [["show"], schemas.holds],
-    [["on"], schemas.holds],
   ],
   quotas: [
     [["set", "token", "ci", "--instances", "5"], schemas.quota],

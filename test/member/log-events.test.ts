@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { LogFields, Logger } from "../../src/base/observability/logger.ts";
 import { Metrics } from "../../src/base/observability/metrics.ts";
+import type { Instance } from "../../src/state/registry/model.ts";
 import type { RegistryEvent } from "../../src/state/machine/commands.ts";
 import { CpuShortage } from "../../src/member/cpu-shortage.ts";
 import { HoldLog } from "../../src/member/hold-log.ts";
@@ -138,6 +139,39 @@ test("mass-expiry protection is logged when it starts and ends", () => {
   expect(lines.map((line) => line.split(" {")[0])).toEqual([
     "warn mass-expiry protection started: overdue instances stay listed as suspect",
     "info mass-expiry protection ended",
+  ]);
+});
+
+test.for([
+  ["silence", []],
+  [
+    "protection",
+    [
+      "warn mass-expiry protection started: overdue instances stay listed as suspect",
+      "info mass-expiry protection ended",
+    ],
+  ],
+] as const)("a service has log lines of its own only for mass-expiry protection: %s", ([cause, logged]) => {
+  const { events, lines } = observed();
+  const place = { namespace: "default", service: "web" };
+  const instance = { ...place, held: { cause, isOfNode: false } } as Instance;
+  const put = { type: "put", revision: 1, instance } as const;
+  const change = { type: "service", revision: 2, ...place } as const;
+  events.registryEvents([put, { ...change, protected: true }, put, { ...change, protected: false }], false);
+  expect(lines.map((line) => line.split(" {")[0])).toEqual(logged);
+});
+
+test("a hold of a namespace is logged once for that namespace", () => {
+  const { logger, lines } = observed();
+  const log = new HoldLog(logger);
+  const figures = { instances: 9, ageMs: 0, endsInMs: 5 };
+  const hold = { cause: "silence", member: null, ...figures, endsInMsMax: 5 } as const;
+  for (const names of [["a"], ...Array.from({ length: 6 }, () => ["b"])])
+    log.check({ mode: "on", holds: [{ ...hold, namespaces: names.map((name) => ({ name, ...figures })) }] });
+  expect(lines).toEqual([
+    expect.stringContaining('warn expiry is held {"namespace":"a"'),
+    expect.stringContaining('warn expiry is held {"namespace":"b"'),
+    'info expiry is no longer held {"namespace":"a","instancesMax":9}',
   ]);
 });
 

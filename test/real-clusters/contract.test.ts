@@ -226,6 +226,8 @@ function rows(s: string, peerUrl: string): readonly Step[] {
     put("/v1/anonymous", { body: { grants: { read: ["services"] } }, gives: 200 }),
     get("/v1/anonymous", 200, { holds: { grants: { read: ["services"] }, networks: [] } }),
     drop("/v1/anonymous"),
+    post(`/v1/services/${s}/release`, { ids: ["a"] }, 200, { holds: { released: [] } }),
+    post(`/v1/services/${s}/release`, { ids: [] }, [400, "invalid_argument"]),
     post("/v1/holds/end", undefined),
     post("/v1/holds/off", undefined, 200, { holds: { mode: "off" } }),
     post("/v1/holds/on", undefined),

@@ -11,7 +11,7 @@ export interface AgentState {
   readonly node: string;
   readonly host: string;
   readonly version: string;
-  /** `silent`: mass-expiry protection keeps its node up. */
+  /** `silent`: its node is held, and stays up. */
   readonly state: "up" | "silent" | "down";
   readonly since: string;
   /** How many of its services and checks the members have refused. */

@@ -12,7 +12,7 @@ export function checkInWords(check: CheckState, nowMs: number): string {
   const { status, output, since, member, silentFor = [], held } = check;
   const silentMembers = silentFor.toSorted().join(", ");
   const silent = `no response at ${silentMembers}`;
-  if (held === true) return `silent, kept by mass-expiry protection: ${output}`;
+  if (held === true) return silentFor.length === 0 ? "silent, and held" : `${silent}, and held`;
   const age = timeInWords(Math.max(0, nowMs - Date.parse(since)));
   const unconfirmed = silentFor.length > 0 && status !== "critical" ? `; ${silent}` : "";
   if (member === undefined) return `no result yet${silentFor.length === 0 ? "" : `; ${silent}`}`;

@@ -1,33 +1,40 @@
 /** Says that expiry is held, why, and until when. */
 
-import type { HoldCause } from "../../base/lib/hold-causes.ts";
+import { isOfNamespace, type HoldCause } from "../../base/lib/hold-causes.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Cluster, Json, ReadinessCheck, ServiceJson } from "../types.ts";
-import { problemsOfService, titleOf } from "./service.ts";
+import { causesInWords } from "./held.ts";
+import { flagFor, isCalled, problemsOfService, titleOf } from "./service.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 
 type Holds = Json<"holds">;
 type Hold = Holds["holds"][number];
 
-const reasons: Readonly<Record<HoldCause, string>> = {
-  outage: "the cluster was down or had no leader",
-  slow: "the members were too slow for renewals",
-  member: "could not take renewals",
-  silence: "most providers stopped renewing together",
-  connections: "many connections of providers broke together",
-  probes: "most health checks got no response",
-};
+/** Holds that are reported together: those of one namespace, or with `null` those of the whole cluster. */
+interface Group {
+  readonly namespace: string | null;
+  readonly holds: readonly Hold[];
+}
 
-/** Continues "because". */
-export function causesInWords(holds: readonly Hold[]): string {
-  return holds
-    .map(({ cause, member }) => (cause === "member" ? `${member} ${reasons.member}` : reasons[cause]))
-    .join(", and ");
+/** The cluster comes first. The holds of a namespace that the token may not see are in no group. */
+export function groupsOf(holds: readonly Hold[]): readonly Group[] {
+  const parts = holds.flatMap((hold): { readonly namespace: string | null; readonly hold: Hold }[] =>
+    isOfNamespace(hold.cause) && hold.namespaces !== undefined
+      ? hold.namespaces.map(({ name, ...own }) => ({
+          namespace: name,
+          hold: { cause: hold.cause, member: null, ...own, endsInMsMax: own.endsInMs },
+        }))
+      : [{ namespace: null, hold }],
+  );
+  return Array.from(
+    Map.groupBy(parts, ({ namespace }) => namespace),
+    ([namespace, same]) => ({ namespace, holds: same.map(({ hold }) => hold) }),
+  );
 }
 
 /** Several holds as one. There must be at least one. */
-export function totalOf(holds: readonly Hold[]): Omit<Hold, "cause" | "member"> {
+export function totalOf(holds: readonly Omit<Hold, "cause" | "member">[]) {
   return {
     instances: holds.reduce((sum, { instances }) => sum + instances, 0),
     ageMs: Math.max(...holds.map(({ ageMs }) => ageMs)),
@@ -36,42 +43,86 @@ export function totalOf(holds: readonly Hold[]): Omit<Hold, "cause" | "member"> 
   };
 }
 
+/** One line for the cluster, and one for each namespace. */
 export function holdsInWords({ mode, holds }: Holds): string {
   if (mode === "unavailable") return "Expiry cannot be held until every member runs this release.";
   if (mode === "off")
     return "Holds are off: trouble of the cluster or the network can remove living providers.";
   if (holds.length === 0) return "Holds are on. Nothing is held now.";
+  const groups = groupsOf(holds);
+  const unseen = totalOf(holds).instances - totalOf(groups.flatMap((group) => group.holds)).instances;
+  const lines = groups.map(groupInWords);
+  if (unseen > 0)
+    lines.push(`Expiry is held for ${counted(unseen, "instance")} in namespaces that the token may not see.`);
+  return lines.join("\n");
+}
+
+function groupInWords({ namespace, holds }: Group): string {
   const { instances, ageMs, endsInMs, endsInMsMax } = totalOf(holds);
   const kept = instances === 0 ? "overdue leases of keys" : counted(instances, "overdue instance");
-  const [end, latest] = [timeInWords(endsInMs), timeInWords(endsInMsMax)];
+  const [age, end, latest] = [ageMs, endsInMs, endsInMsMax].map(timeInWords);
+  if (namespace !== null)
+    return `Expiry is held in the namespace ${namespace}, because ${causesInWords(holds)}. It keeps ${kept} for another ${end}, last heard ${age} ago.`;
+  const names = new Set(holds.flatMap(({ namespaces = [] }) => namespaces.map(({ name }) => name)));
   const later = end === latest ? "" : `, or up to ${latest} if the trouble lasts`;
-  return `Expiry is held, because ${causesInWords(holds)}. The trouble began ${timeInWords(ageMs)} ago. It keeps ${kept} for another ${end}${later}.`;
+  const where = names.size === 0 ? "" : ` Affected namespaces: ${firstOf(names)}.`;
+  return `Expiry is held, because ${causesInWords(holds)}. The trouble began ${age} ago. It keeps ${kept} for another ${end}${later}.${where}`;
+}
+
+const namedMax = 3;
+
+function firstOf(names: ReadonlySet<string>): string {
+  return [...names].slice(0, namedMax).join(", ") + (names.size > namedMax ? " and more" : "");
 }
 
 const adviceOn: Readonly<Record<HoldCause, string>> = {
   outage: "Wait: the providers get time to connect again.",
   slow: "Check the CPU and the disks of the members.",
   member: "Wait: its providers get time to move to another member.",
-  silence: "Check the network, DNS and load balancers between the providers and the members.",
-  connections: "Check the load balancers and the network in front of the members.",
-  probes: "Check the network and the firewalls from the members to the providers.",
+  silence: "If they still run, the fault may be in the network, in DNS or in a load balancer.",
+  connections: "If they still run, the fault may be in the network or in a load balancer.",
+  probes: "If they still run, the network or a firewall may block the members' probes.",
 };
+
+function adviceFor({ namespace, holds }: Group): string {
+  const { cause, namespaces } = holds[0]!;
+  if (namespace !== null)
+    return `If the providers were stopped or have died, wait, or release them: ${rollcall} holds release SERVICE${flagFor(namespace)}. ${adviceOn[cause]}`;
+  // Members of 1.1.0 cannot release single services.
+  const command = namespaces === undefined ? "holds end" : "holds release SERVICE";
+  return `${adviceOn[cause]} If you know that the silent providers are dead: ${rollcall} ${command}`;
+}
 
 /** Without a leader nothing expires, and what a member knows of holds is old. */
 export function holdsOf(cluster: Cluster | null): readonly Hold[] {
   return cluster?.leader == null ? [] : (cluster.expiry?.holds ?? []);
 }
 
+/** The holds that keep instances of this namespace. */
+export function holdsIn(cluster: Cluster | null, namespace: string): readonly Hold[] {
+  return holdsOf(cluster).flatMap((hold) => {
+    if (hold.namespaces === undefined) return hold;
+    const own = hold.namespaces.find(({ name }) => name === namespace);
+    return own === undefined ? [] : { ...hold, ...own };
+  });
+}
+
 export function onHolds(cluster: Cluster): readonly Verdict[] {
   const { expiry } = cluster;
-  if (expiry === undefined) return [];
-  const problem = holdsInWords(expiry);
-  if (expiry.mode === "off")
-    return [verdict("holds_off", { problem, advice: `To turn them on: ${rollcall} holds on` })];
-  const [first] = holdsOf(cluster);
-  if (first === undefined) return [];
-  const advice = `${adviceOn[first.cause]} If you know that the silent providers are dead: ${rollcall} holds end`;
-  return [verdict("expiry_held", { problem, advice })];
+  if (expiry?.mode === "off")
+    return [
+      verdict("holds_off", {
+        problem: holdsInWords(expiry),
+        advice: `To turn them on: ${rollcall} holds on`,
+      }),
+    ];
+  return groupsOf(holdsOf(cluster)).map((group) =>
+    verdict("expiry_held", {
+      ...(group.namespace !== null && { namespace: group.namespace }),
+      problem: groupInWords(group),
+      advice: adviceFor(group),
+    }),
+  );
 }
 
 /** The command line of 1.0.0 knows no holds, and would say that all is well. It shows this check, and knows its code. */
@@ -82,23 +133,37 @@ export const heldCheck: ReadinessCheck = {
   detail: "expiry is held, because Rollcall could not hear some providers",
 };
 
-/** Whether a problem of a service may only be a consequence of the trouble that holds expiry. */
-export function mayFollowFromHold(
+/** Whether a service is protected only because of a hold, and not by its own mass-expiry protection. */
+export function isOnlyHeld({ held }: Pick<ServiceJson, "held">): boolean {
+  return held?.causes.includes("protection") === false;
+}
+
+/** The hold whose trouble may be the only cause of this problem of a service. */
+export function holdBehind(
   { code }: Verdict,
-  { lastInstance }: Pick<ServiceJson, "lastInstance">,
+  service: ServiceJson,
   cluster: Cluster | null,
   nowMs: number,
-): boolean {
-  if (code === "service_protected" && holdsOf(cluster).length > 0) return true;
+): Hold | undefined {
+  const { namespace, held, lastInstance } = service;
+  const holds = holdsIn(cluster, namespace);
+  if (code === "service_protected") {
+    if (held === undefined) return holds.find(({ namespaces }) => namespaces === undefined);
+    // A hold counts the instances on Consul's nodes, and not the nodes.
+    const candidates = isCalled(service) ? holds : holdsIn(cluster, "default");
+    return isOnlyHeld(service) ? candidates.find(({ cause }) => held.causes.includes(cause)) : undefined;
+  }
+  if (!code.startsWith("service_")) return undefined;
   // One member's trouble, as in every rolling restart, explains no service's state.
-  const holds = holdsOf(cluster).filter(({ cause }) => cause !== "member");
-  if (holds.length === 0 || !code.startsWith("service_")) return false;
-  return code !== "service_empty" || nowMs - Date.parse(lastInstance!.at) < totalOf(holds).ageMs + unseenMs;
+  return holds.find(
+    ({ cause, ageMs }) =>
+      cause !== "member" &&
+      (code !== "service_empty" || nowMs - Date.parse(lastInstance!.at) < ageMs + unseenMs),
+  );
 }
 
 /** A client may give up its lease this long before the leader sees the trouble. */
 const unseenMs = 30_000;
-const namedServicesMax = 3;
 
 /** Adds the problems of services. A hold names the cause once, so those that may follow from it share one sentence. */
 export function withServices(
@@ -108,20 +173,28 @@ export function withServices(
   nowMs: number,
 ): readonly Verdict[] {
   const own: Verdict[] = [];
-  const affected = new Set<string>();
+  /** The titles of services, by the namespace of the hold's verdict. */
+  const affected = new Map<string | undefined, Set<string>>();
   for (const service of services)
-    for (const one of problemsOfService(service, nowMs))
-      if (mayFollowFromHold(one, service, cluster, nowMs)) affected.add(titleOf(service));
-      else own.push(one);
-  const names =
-    [...affected].slice(0, namedServicesMax).join(", ") +
-    (affected.size > namedServicesMax ? " and more" : "");
-  const withAffected = (one: Verdict): Verdict =>
-    one.code !== "expiry_held" || affected.size === 0
-      ? one
-      : verdict(one.code, {
-          problem: `${one.problem} Instances are missing, failing or suspect in ${counted(affected.size, "service")}: ${names}.`,
-          advice: `To see the services: ${rollcall} services -A. ${one.advice}`,
-        });
+    for (const one of problemsOfService(service, nowMs)) {
+      const hold = holdBehind(one, service, cluster, nowMs);
+      if (hold === undefined) own.push(one);
+      else if (isCalled(service) || one.code !== "service_protected") {
+        const namespace =
+          isOfNamespace(hold.cause) && hold.namespaces !== undefined ? service.namespace : undefined;
+        const title = namespace === undefined ? titleOf(service) : service.name;
+        affected.set(namespace, (affected.get(namespace) ?? new Set<string>()).add(title));
+      }
+    }
+  const withAffected = (one: Verdict): Verdict => {
+    const titles = affected.get(one.namespace);
+    if (one.code !== "expiry_held" || titles === undefined) return one;
+    const flag = one.namespace === undefined ? " -A" : flagFor(one.namespace);
+    return verdict(one.code, {
+      ...one,
+      problem: `${one.problem} Instances are held, missing or failing in ${counted(titles.size, "service")}: ${firstOf(titles)}.`,
+      advice: `${one.advice.replace(/\.?$/, ".")} To see the services: ${rollcall} services${flag}`,
+    });
+  };
   return [...ofCluster.map(withAffected), ...own];
 }

@@ -3,6 +3,7 @@
 import { nodesPlace, permanentMark } from "../../base/lib/reserved.ts";
 import type { InstanceJson, ServiceJson } from "../types.ts";
 import { remarksOnChecks } from "./checks.ts";
+import { causesInWords, heardInWords, heldInWords, leavesInWords } from "./held.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { linksNamespace } from "../../base/lib/link-marks.ts";
@@ -59,7 +60,7 @@ export function departureInWords({ reason, disconnected }: NonNullable<ServiceJs
 /** `nowMs`: milliseconds since 1970. */
 export function problemsOfService(service: ServiceJson, nowMs: number): readonly Verdict[] {
   if (service.namespace === linksNamespace) return problemsOfLink(service);
-  const { namespace, name, protected: isProtected, instances, lastInstance } = service;
+  const { namespace, name, protected: isProtected, held, instances, lastInstance } = service;
   const { total, up, starting, draining, down, suspect } = instances;
   const flag = flagFor(namespace);
   const title = titleOf(service);
@@ -100,7 +101,17 @@ export function problemsOfService(service: ServiceJson, nowMs: number): readonly
         };
     problems.push(verdict(`service_${health}`, { ...place, ...words }));
   }
-  if (isProtected) {
+  if (held !== undefined) {
+    const why = causesInWords(held.causes.map((cause) => ({ cause })));
+    problems.push(
+      verdict("service_protected", {
+        ...place,
+        problem: `${title} has ${counted(held.instances, "held instance")} of ${total}, because ${why}. They were ${heardInWords(held, nowMs)}, and the last one ${leavesInWords(held, nowMs)}.`,
+        advice: `If they were stopped or have died, wait, or release them: ${rollcall} holds release ${written}${flag}. If they still run, check the network between them and the members, and the member addresses that they use.`,
+      }),
+    );
+  } else if (isProtected) {
+    // Members of 1.1.0 and earlier mark no instance as held.
     problems.push(
       verdict("service_protected", {
         ...place,
@@ -157,10 +168,11 @@ export function isPermanent({ metadata }: Pick<InstanceJson, "metadata">): boole
 
 /** Anything unusual about an instance, in a few words; empty for nothing. */
 export function remarkOn(instance: InstanceJson): string {
-  const { suspect, override, declared, statusReason, checks = [] } = instance;
+  const { suspect, held, override, declared, statusReason, checks = [] } = instance;
   const remarks = remarksOnChecks(checks, Date.now());
   if (statusReason !== undefined && !isCausedByChecks(instance)) remarks.unshift(statusReason);
-  if (suspect === true && !checks.some(({ held }) => held))
+  if (held !== undefined) remarks.unshift(heldInWords(held, Date.now()));
+  else if (suspect === true && !checks.some((check) => check.held))
     remarks.push("its lease expired or its connection broke; kept for now");
   if (override !== undefined) remarks.push(overrideInWords(override, declared));
   return remarks.join("; ");

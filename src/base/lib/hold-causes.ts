@@ -6,15 +6,23 @@ export const holdCauses = [
   "slow",
   /** One member could not take renewals. */
   "member",
-  /** Most providers have stopped renewing together. */
+  /** Much of one namespace has stopped renewing together. */
   "silence",
-  /** Many connections of providers broke together. */
+  /** Many connections of one namespace broke together. */
   "connections",
-  /** Most probes get no response. */
+  /** Many probes of one namespace get no response. */
   "probes",
 ] as const;
 
 export type HoldCause = (typeof holdCauses)[number];
+
+/** The other causes are the cluster's own trouble. */
+export function isOfNamespace(cause: HoldCause): boolean {
+  return cause === "silence" || cause === "connections" || cause === "probes";
+}
+
+/** The most instances that one request releases. They must fit into one entry of the log. */
+export const releasedMax = 512;
 
 /** Why one instance is held. `protection`: too many instances of its service have just expired. */
 export const heldCauses = [...holdCauses, "protection"] as const;

@@ -479,12 +479,12 @@ export class Metrics {
       [
         this.#gauge(
           "rollcall_instances_suspect",
-          "Instances with an expired lease that stay listed because of mass-expiry protection.",
+          "Instances that are held, or whose presence connection broke a moment ago.",
         ),
         (sample) => sample.suspectInstances,
       ],
       [
-        this.#gauge("rollcall_services_protected", "Services under mass-expiry protection."),
+        this.#gauge("rollcall_services_protected", "Services that have held instances."),
         (sample) => sample.protectedServices,
       ],
       [

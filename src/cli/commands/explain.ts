@@ -2,6 +2,7 @@ import type { Explanation, HistoryEventJson, InstanceJson, Json } from "../../ap
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { isCausedByChecks, remarkOn } from "../../api/diagnosis/service.ts";
 import { remarksOnChecks } from "../../api/diagnosis/checks.ts";
+import { causesInWords, heldInWords } from "../../api/diagnosis/held.ts";
 import { percentInWords, sharesOf, type VersionShare } from "../../api/diagnosis/split.ts";
 import type { Command } from "commander";
 import { queryString, servicePath } from "../../client/paths.ts";
@@ -73,6 +74,7 @@ export function define(command: Command): void {
 function withChecks(row: Explanation, instance: InstanceJson | undefined): Explanation {
   const remarks = remarksOnChecks(instance?.checks ?? [], Date.now());
   if (instance === undefined) return row;
+  if (instance.held !== undefined) remarks.unshift(heldInWords(instance.held, Date.now()));
   if (
     instance.status === "down" &&
     instance.statusReason === undefined &&
@@ -86,7 +88,9 @@ function withChecks(row: Explanation, instance: InstanceJson | undefined): Expla
 
 /** `shares` come from the traffic split, and are empty without one. */
 function remarksOn(instance: InstanceJson, shares: readonly VersionShare[]): readonly string[] {
-  const remark = remarkOn(instance);
+  const { held } = instance;
+  const remarks = [remarkOn(instance), held && `it stays listed because ${causesInWords([held])}`];
+  const remark = remarks.filter(Boolean).join("; ");
   const share = shares.find(({ version }) => version === (instance.version ?? null));
   if (share === undefined) return remark === "" ? [] : [remark];
   const { callsPercent } = share;

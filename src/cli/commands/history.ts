@@ -1,4 +1,5 @@
 import type { HistoryEventJson, Json, RecentEvent } from "../../api/types.ts";
+import { reasonInWords } from "../../api/diagnosis/held.ts";
 import { timeInWords, toTheSecond } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
@@ -86,7 +87,7 @@ const columns: readonly Column<HistoryEventJson>[] = [
   { title: "AGE", of: ({ at }) => timeInWords(Date.now() - Date.parse(at)) },
   { title: "EVENT", of: ({ type }) => type },
   { title: "INSTANCE", of: instanceIn, isName: true },
-  { title: "WHY", of: ({ reason }) => reason },
+  { title: "WHY", of: reasonInWords },
   { title: "BY", of: ({ by }) => by },
   { title: "THROUGH", of: ({ member }) => member },
   { title: "REVISION", of: ({ revision }) => revision, isWide: true },

@@ -2,7 +2,7 @@ import { shownMetadata } from "../../base/lib/reserved.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import type { InstanceJson, Json } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
-import { isPermanent, remarkOn } from "../../api/diagnosis/service.ts";
+import { flagFor, isPermanent, remarkOn } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
 import type { InstanceName } from "../../client/paths.ts";
@@ -193,14 +193,24 @@ const columnsOfAll: readonly Column<Target>[] = [
 const namespaceColumn: Column<Target> = { title: "NAMESPACE", of: ({ namespace }) => namespace };
 
 /** Only for people: a program would take this line for an instance. */
-function remark({ service, protected: isProtected, trafficSplit, instances }: Json<"discovered">): string {
+function remark({
+  namespace,
+  service,
+  protected: isProtected,
+  trafficSplit,
+  instances,
+}: Json<"discovered">): string {
   if (!process.stdout.isTTY) return "";
   if (instances.length === 0)
     return `${writeName(service)} has no such instance now. What happened to them: ${rollcall} history ${writeName(service)}`;
   const remarks = [];
-  if (isProtected)
+  if (instances.some(({ held }) => held))
     remarks.push(
-      `${writeName(service)} is under mass-expiry protection: many instances stopped renewing at once, so they are kept for now. ${rollcall} doctor says more.`,
+      `Held instances are overdue, and stay listed because they may still be alive. If they are dead: ${rollcall} holds release ${writeName(service)}${flagFor(namespace)}`,
+    );
+  else if (isProtected)
+    remarks.push(
+      `${writeName(service)} is protected: some of its instances are overdue, and are kept for now. ${rollcall} doctor says more.`,
     );
   if (trafficSplit !== undefined)
     remarks.push(

@@ -1,4 +1,5 @@
 import type { ServiceJson } from "../../api/types.ts";
+import { heardInWords, leavesInWords } from "../../api/diagnosis/held.ts";
 import { failingOf, isStopped, problemsOfService } from "../../api/diagnosis/service.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -60,7 +61,13 @@ function hasProblem(service: ServiceJson): boolean {
 
 function remarkOn(service: ServiceJson): string {
   const failing = failingOf(service.instances);
-  if (failing > 0) return `${failing} failing`;
+  const { held } = service;
+  const remarks = failing > 0 ? [`${failing} failing`] : [];
+  if (held !== undefined)
+    remarks.push(
+      `${held.instances} held (${held.causes.join(", ")}): ${heardInWords(held, Date.now())}, the last ${leavesInWords(held, Date.now())}`,
+    );
+  if (remarks.length > 0) return remarks.join("; ");
   return isStopped(service) ? "" : lastInstanceInWords(service);
 }
 

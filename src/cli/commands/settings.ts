@@ -27,7 +27,7 @@ export function define(command: Command): void {
       wholeNumber,
     )
     .option("--window <time>", "the length of the window", duration)
-    .option("--hold <time>", "how long an instance is kept after its lease has run out", duration)
+    .option("--hold <time>", "how long protection keeps an overdue instance", duration)
     .option("--create", "also for a service that does not exist yet");
   addCheckOptions(command, "a health check for every instance of the service")
     .addOption(new Option("--clear-check", "removes that check").conflicts("check"))
@@ -82,5 +82,8 @@ function checkRows({ check }: SettingsJson): (readonly [string, string])[] {
 }
 
 const help = `
-Mass-expiry protection: when more than the given share of a service stops renewing within the window, the rest is kept for the hold
-time, because the likelier cause is the network between the service and the registry.`;
+Mass-expiry protection: when more than the given share of a service falls silent within the window, the rest is held, because the
+cause may be the network between the service and the registry. With the default of --hold, they stay for five minutes at most, and
+for a minute or their TTL once any instance of the service is heard. Any other --hold applies exactly.
+
+A hold of the namespace lasts no longer than --hold, and skips a service with --max-expired 100.`;

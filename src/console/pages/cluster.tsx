@@ -30,7 +30,7 @@ export function ClusterPage({ app }: { readonly app: App }) {
         {cluster.leader === null ? "No leader" : `${cluster.leader} leads`} in term {cluster.term} · revision{" "}
         {cluster.revision.toLocaleString("en-US")} · connected to {cluster.member}
       </p>
-      <Problems problems={problems.filter((one) => !isForBanner(one))} />
+      <Problems problems={problems.filter((one) => !isForBanner(one, app.route.namespace))} />
       <section class="members" aria-label="Members">
         {cluster.members.map((member) => (
           <Member

@@ -1,9 +1,12 @@
 /** One service: its instances, why some of them are not found, and what has happened to it. */
 
-import { mayFollowFromHold } from "../../api/diagnosis/holds.ts";
+import { holdBehind } from "../../api/diagnosis/holds.ts";
 import { useState } from "preact/hooks";
-import type { Json, HistoryEventJson } from "../../api/types.ts";
+import type { Json, HistoryEventJson, InstanceJson } from "../../api/types.ts";
+import { counted } from "../../base/lib/in-words.ts";
 import { servicePath } from "../../client/paths.ts";
+import { ActionDialog } from "../action-dialog.tsx";
+import { isReleasable, release } from "../actions.ts";
 import type { App } from "../app.ts";
 import { Consumers } from "../consumers.tsx";
 import { ageOf, EventRow, wordOf } from "../events.tsx";
@@ -52,10 +55,11 @@ export function ServicePage({ app }: { readonly app: App }) {
       {service !== undefined && (
         <Problems
           problems={service.problems.filter(
-            (one) => !mayFollowFromHold(one, service, app.live.cluster, Date.now()),
+            (one) => holdBehind(one, service.facts, app.live.cluster, Date.now()) === undefined,
           )}
         />
       )}
+      <Release app={app} instances={instances} />
       {search !== "" && found.length === 0 && <WhereIsIt search={search} events={events} />}
       <section aria-label="Instances">
         <Search app={app} label="Search instances and history" />
@@ -64,6 +68,32 @@ export function ServicePage({ app }: { readonly app: App }) {
       {service !== undefined && <TrafficSplit app={app} service={service} />}
       <Consumers path={path} />
       <History events={events} />
+    </>
+  );
+}
+
+function Release({ app, instances }: { readonly app: App; readonly instances: readonly InstanceJson[] }) {
+  const { namespace, service: name } = app.route;
+  // The dialog keeps its instances, so that it can report the result after they have left.
+  const [chosen, setChosen] = useState<readonly string[] | null>(null);
+  const ids = instances.filter(isReleasable).map(({ id }) => id);
+  return (
+    <>
+      {ids.length > 0 && app.may("write") && (
+        <p class="state">
+          <button onClick={() => setChosen(ids)}>Release {counted(ids.length, "held instance")}</button>
+        </p>
+      )}
+      {chosen !== null && (
+        <ActionDialog
+          app={app}
+          title={`Held instances of ${name}`}
+          actions={[release({ namespace, name }, chosen, "all")]}
+          onClose={() => setChosen(null)}
+        >
+          <p class="state quiet">They are overdue, and stay listed because they may still be alive.</p>
+        </ActionDialog>
+      )}
     </>
   );
 }

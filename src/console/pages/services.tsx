@@ -1,7 +1,7 @@
 /** All services of a namespace, the worst first, and who has left lately. */
 
 import { useState } from "preact/hooks";
-import { holdsOf } from "../../api/diagnosis/holds.ts";
+import { holdsIn } from "../../api/diagnosis/holds.ts";
 import { failingOf, healths } from "../../api/diagnosis/service.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
@@ -42,7 +42,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
   return (
     <>
       <NamespaceChoice app={app} />
-      <h1>{headline(services, holdsOf(app.live.cluster).length > 0, namespace, others)}</h1>
+      <h1>{headline(services, holdsIn(app.live.cluster, namespace).length > 0, namespace, others)}</h1>
       <TroubledNamespaces troubled={others.troubled} />
       <div class="columns">
         <section aria-label="Services">

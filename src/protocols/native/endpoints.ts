@@ -20,7 +20,7 @@ import { discover, explain } from "./routes/discovery.ts";
 import { live, ready, readyAtRoot } from "./routes/health.ts";
 import { metrics } from "./routes/metrics.ts";
 import { listHistory, listRecentEvents } from "./routes/history.ts";
-import { endHolds, getHolds, turnHoldsOff, turnHoldsOn } from "./routes/holds.ts";
+import { endHolds, getHolds, releaseHeld, turnHoldsOff, turnHoldsOn } from "./routes/holds.ts";
 import { deregister, drain, drainProgress, get, patch, register } from "./routes/instances.ts";
 import { attachPresence } from "./routes/presence.ts";
 import { getLeases } from "./routes/leases.ts";
@@ -49,6 +49,7 @@ export const endpoints: readonly Endpoint[] = [
   attachPresence,
   putOverride,
   deleteOverride,
+  releaseHeld,
   discover,
   explain,
   listConsumers,

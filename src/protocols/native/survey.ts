@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ServingCore } from "../../serving/contract.ts";
 import { serviceJson } from "./schema/render.ts";
 import { onCheck, problemsSeenByOne } from "../../api/diagnosis/cluster.ts";
-import { holdsOf } from "../../api/diagnosis/holds.ts";
+import { holdsOf, isOnlyHeld } from "../../api/diagnosis/holds.ts";
 import { problemsOfService } from "../../api/diagnosis/service.ts";
 import type { Verdict } from "../../api/diagnosis/verdict.ts";
 import type { MeasuredService } from "../../base/observability/service-metrics.ts";
@@ -23,7 +23,10 @@ export async function survey(core: ServingCore) {
   const cluster = await clusterFacts(own);
   const problems = [
     ...problemsSeenByOne(cluster, member.staleMs()),
-    ...services.flatMap((one) => one.problems),
+    // `expiry_held` covers these. Otherwise a hold in one namespace would look like mass expiry in any.
+    ...services.flatMap((one) =>
+      one.problems.filter(({ code }) => code !== "service_protected" || !one.isOnlyHeld),
+    ),
     ...problemsOfTeams(own.view),
   ];
   // The clock of a member that is behind stands still, so its holds would never end.
@@ -40,18 +43,21 @@ function problemsOfTeams(registry: MachineView): readonly Verdict[] {
 /** There may be 100,000 services, so other work gets its turn after so many. */
 const servicesPerTurn = 500;
 
-async function measured(registry: RegistryView): Promise<readonly MeasuredService[]> {
-  const found: MeasuredService[] = [];
+type Surveyed = MeasuredService & { readonly isOnlyHeld: boolean };
+
+async function measured(registry: RegistryView): Promise<readonly Surveyed[]> {
+  const found: Surveyed[] = [];
   for (const { name: namespace } of registry.namespaces()) {
     let after: string | null = null;
     do {
       const page = registry.services(namespace, { prefix: "", after, limit: servicesPerTurn });
       for (const service of page) {
         const { name, instances } = service;
-        const problems = problemsOfService(serviceJson(service), Date.now());
+        const shown = serviceJson(service, registry);
+        const problems = problemsOfService(shown, Date.now());
         // A service that was stopped on purpose has no metrics, or each short-lived job would leave one behind.
         if (instances.total > 0 || problems.length > 0)
-          found.push({ namespace, name, up: instances.up, problems });
+          found.push({ namespace, name, up: instances.up, problems, isOnlyHeld: isOnlyHeld(shown) });
       }
       after = page.length < servicesPerTurn ? null : page.at(-1)!.name;
       await nextTurn();

@@ -64,7 +64,7 @@ test("doctor and the metrics report a hold, and that holds are off", async () =>
   const { as, url, member } = await held();
   expect(await as("operator", "doctor")).toMatchObject({
     status: 1,
-    printed: expect.stringContaining(`1. ${sentence}`),
+    printed: expect.stringContaining(`1. ${sentence} Affected namespaces: default.`),
   });
   expect(await read(`${url}/metrics`, "team")).toMatch(
     /rollcall_expiry_held_seconds\{cause="outage".*\} 27\n/,

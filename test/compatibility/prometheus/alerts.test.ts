@@ -22,6 +22,11 @@ const problem = (member: string, code: string, about = ""): string =>
 const ofService = (member: string, code: string): string =>
   `rollcall_service_problem ${member} code="${code}" namespace="default" service="payments"`;
 
+const stagingHeld = {
+  'rollcall_expiry_held_seconds n1 cause="silence"': "60+0x19 0",
+  'rollcall_namespace_held_seconds n1 cause="silence" namespace="staging"': "60+0x19 stale",
+};
+
 /** Three members that are well. n1 leads. */
 const healthy: Readonly<Record<string, string>> = Object.fromEntries(
   ["n1", "n2", "n3"].flatMap((member) => [
@@ -103,12 +108,23 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   ["a link is stale", { [ofService("n1", "link_stale")]: steady(1) }, ["RollcallLinkStale"]],
   ["a link is incomplete", { [ofService("n1", "link_incomplete")]: steady(1) }, ["RollcallLinkIncomplete"]],
   [
-    "expiry is held, and services are protected meanwhile",
+    "the cluster is slow, and services are protected meanwhile",
     {
-      'rollcall_expiry_held_seconds n1 cause="silence"': "60+0x19 0",
+      'rollcall_expiry_held_seconds n1 cause="slow"': "60+0x19 0",
       [problem("n1", "service_protected")]: "2+0x19 0",
     },
     ["RollcallExpiryHeld"],
+  ],
+  ["staging is scaled down to nothing", stagingHeld, ["RollcallNamespaceHeld"]],
+  [
+    "staging is held, and a service elsewhere is under protection",
+    { ...stagingHeld, [problem("n1", "service_protected")]: "1+0x19 0" },
+    ["RollcallMassExpiry", "RollcallNamespaceHeld"],
+  ],
+  [
+    "a namespace is held that the token does not cover",
+    { 'rollcall_expiry_held_seconds n1 cause="silence"': "60+0x19 0" },
+    ["RollcallProvidersHeld"],
   ],
   [
     "a rolling restart holds expiry, with one slow election",
@@ -200,6 +216,20 @@ test.for([
     exp_samples: [{ labels: '{namespace="shop", service="cart"}', value: 1 }],
   };
   const series = { [`rollcall_service_problem n1 code="service_not_up" ${labels}`]: steady(1) };
+  expect(complaintsOf(series, named)).toBeNull();
+});
+
+test.for([
+  ["no labels of its own", 'namespace="staging"'],
+  ["a PodMonitor's labels", 'namespace="infra" exported_namespace="staging"'],
+])("the alert for a hold names the namespace at a target with %s", ([, labels], context) => {
+  needs(context, "promtool");
+  const named = {
+    expr: "count by (namespace) (ALERTS)",
+    eval_time: "3m",
+    exp_samples: [{ labels: '{namespace="staging"}', value: 1 }],
+  };
+  const series = { [`rollcall_namespace_held_seconds n1 cause="silence" ${labels}`]: steady(60) };
   expect(complaintsOf(series, named)).toBeNull();
 });
 

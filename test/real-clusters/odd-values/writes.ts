@@ -49,6 +49,12 @@ function instanceWrites(): readonly Write[] {
     register,
     http("native", `PATCH ${path}`, { names, body: { ...declared, port: 3 } }, present),
     http("native", `POST ${path}/renew`, { names, body: { status: "up", load: 0.5 } }, present),
+    http(
+      "native",
+      "POST /v1/services/{service}/release",
+      { names: { service: names.service }, body: { ids: [names.id] } },
+      present,
+    ),
     http("native", `POST ${path}/drain`, { names, body: { reason: "why", waitMs: 0 } }, present),
     override,
     http("native", `DELETE ${path}/override`, { names }, override),

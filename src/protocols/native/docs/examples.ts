@@ -270,6 +270,7 @@ export const examples: Readonly<Record<string, Example>> = {
     response: { logins: [{ ...login, createdAt: "2026-11-20T09:00:00.000Z" }] },
   },
   endLogins: { headers: asAdmin, response: { person: login.person.id } },
+  releaseHeld: { body: { ids: ["web-1"] }, response: { released: [], revision: 42 } },
   getHolds: { response: { mode: "on", holds: [] } },
   endHolds: { response: { mode: "on", holds: [] } },
   turnHoldsOff: { response: { mode: "off", holds: [] } },

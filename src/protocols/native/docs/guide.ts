@@ -85,7 +85,7 @@ export const guide: readonly GuideSection[] = [
       "Renew `renewAfterMs` after the last response. Renewals that fail may be sent again at once, at another member.",
       "`not_registered`: register again. `superseded`: another process has the id, so stop.",
       "The same registration from the same `session` only renews: `changed` is false, and revision and incarnation stay.",
-      "When many instances of a service stop renewing at once, protection keeps them listed for a while, as `suspect`.",
+      "An overdue instance may stay listed for a while, after trouble of the cluster or when many fall silent together. It then has `held` and `suspect`, and its list says `protected`.",
     ],
   },
   {

@@ -4,7 +4,7 @@ import { withTls } from "../../../base/lib/host-and-port.ts";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
-import { heldCheck } from "../../../api/diagnosis/holds.ts";
+import { groupsOf, heldCheck } from "../../../api/diagnosis/holds.ts";
 import type { ClusterMember, Json } from "../../../api/types.ts";
 import { platform } from "../../../base/config/platform.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -207,10 +207,11 @@ async function clusterResponse({
 }
 
 /** The cluster as this member sees it. What it says about the other members comes from the leader. */
-export async function clusterFacts({ member, core, request, rights }: Caller): Promise<Json<"cluster">> {
+export async function clusterFacts(caller: Caller): Promise<Json<"cluster">> {
+  const { member, core, request, rights } = caller;
   const picture = await member.cluster();
   const { raft } = picture;
-  const expiry = core.shared(HeldExpiry).report();
+  const expiry = core.shared(HeldExpiry).report(caller);
   return {
     clusterId: picture.clusterId,
     member: picture.member,
@@ -233,7 +234,7 @@ export async function clusterFacts({ member, core, request, rights }: Caller): P
       eventLoopLagMs: picture.health.get(id)?.lagMs ?? null,
       peerTls: picture.health.get(id)?.peerTls ?? null,
     })),
-    checks: [...core.checks(), ...(expiry.holds.length > 0 ? [heldCheck] : [])],
+    checks: [...core.checks(), ...(groupsOf(expiry.holds).length > 0 ? [heldCheck] : [])],
     platform,
     expiry,
     requests: rights.may("read", clusterResource) ? core.requests.report() : undefined,

@@ -20,7 +20,7 @@ import {
   type Parameters,
 } from "../../../serving/listeners/http/parameters.ts";
 import { ifChangedHeader } from "../../../serving/listeners/http/preconditions.ts";
-import { instanceJson, splitJson } from "../schema/render.ts";
+import { heldJson, instanceJson, splitJson } from "../schema/render.ts";
 import { serviceName, text } from "../../../serving/input/schema-parts.ts";
 import { order } from "../schema/request-schemas.ts";
 import { respondEncoded } from "./encoded-list.ts";
@@ -99,7 +99,12 @@ export const explain: Endpoint = read({
   query: filterParameters,
   responses: [{ status: 200, description: "Every instance, with reasons.", schema: schemas.explanation }],
   handle: ({ caller, namespace, params, query }) => {
-    const explained = caller.view.explain(namespace, params.service, toFilter(query));
+    const { view } = caller;
+    const { service } = params;
+    const explained = Iterator.from(view.explain(namespace, service, toFilter(query))).map((row) => {
+      const instance = view.instance({ namespace, service, id: row.id });
+      return { ...row, held: instance === null ? undefined : heldJson(instance) };
+    });
     return longJson({ caller }, 200, {
       instances: withLimit(explained, query.limit ?? null),
     } satisfies Streamed<Json<"explanation">, "instances">);

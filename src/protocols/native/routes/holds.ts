@@ -1,12 +1,14 @@
-/** Shows the holds of expiry, and lets an operator end them or turn them off. */
+/** Shows the holds of expiry, lets an operator end them or turn them off, and lets a team release its own instances. */
 
-import { holds } from "../../../api/schemas.ts";
+import { holds, released } from "../../../api/schemas.ts";
 import { HeldExpiry } from "../../../serving/held-expiry.ts";
-import { noBody } from "../../../serving/listeners/http/body.ts";
+import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { policies } from "../../../serving/policy.ts";
+import { serviceName } from "../../../serving/input/schema-parts.ts";
 import type { ChangeHolds } from "../../../state/registry/commands.ts";
+import { release } from "../schema/request-schemas.ts";
 
 const responses = [{ status: 200, description: "The holds that keep something now.", schema: holds }];
 
@@ -19,14 +21,14 @@ export const getHolds: Endpoint = read({
   responses,
   handle: ({ caller }) => {
     caller.requireCaughtUp();
-    return json(200, caller.core.shared(HeldExpiry).report());
+    return json(200, caller.core.shared(HeldExpiry).report(caller));
   },
 });
 
 export const endHolds = changing(
   "end",
   "endHolds",
-  "End the present holds, and the mass-expiry protection of every service. Overdue instances expire now.",
+  "Release the held instances of all namespaces, also those under mass-expiry protection. A later fault is held again.",
 );
 export const turnHoldsOff = changing(
   "off",
@@ -34,6 +36,22 @@ export const turnHoldsOff = changing(
   "End the present holds, and begin no new ones. The mass-expiry protection of each service still applies.",
 );
 export const turnHoldsOn = changing("on", "turnHoldsOn", "Allow holds again. This is the default.");
+
+export const releaseHeld: Endpoint = write({
+  id: "releaseHeld",
+  policy: policies.keepInstance,
+  method: "POST",
+  path: "/v1/services/{service}/release",
+  summary:
+    "Release held instances: they expire now, or their silent check fails. An instance stays as it is if it is not held, or is held with its node.",
+  params: { service: serviceName },
+  body: body(release),
+  responses: [{ status: 200, description: "The instances that were released.", schema: released }],
+  handle: async ({ caller, namespace, params: { service }, body: { ids }, write: submit }) => {
+    const result = await submit({ kind: "releaseHeld", namespace, service, ids });
+    return json(200, { released: result.released, revision: caller.view.revision });
+  },
+});
 
 function changing(change: ChangeHolds["change"], id: string, summary: string): Endpoint {
   return write({
@@ -46,7 +64,7 @@ function changing(change: ChangeHolds["change"], id: string, summary: string): E
     responses,
     handle: async ({ caller, write: submit }) => {
       await submit({ kind: "changeHolds", change });
-      return json(200, caller.core.shared(HeldExpiry).report());
+      return json(200, caller.core.shared(HeldExpiry).report(caller));
     },
   });
 }

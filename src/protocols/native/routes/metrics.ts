@@ -22,7 +22,7 @@ export const metrics: Endpoint = server({
     const { metrics: ofMember, member, memberId } = core;
     const { services, problems, holds } = await survey(core);
     const parts = [await ofMember.render(problems, holds)];
-    if (caller.rights.sees(allServices)) parts.push(await renderServices(memberId, services));
+    if (caller.rights.sees(allServices)) parts.push(await renderServices(memberId, services, holds));
     if (member !== null && caller.rights.sees(clusterResource)) {
       const { view } = caller;
       const namespace = await largest(view.usage.accounts("namespace"));

@@ -49,7 +49,9 @@ export const listServices: Endpoint = read({
       revision: () => view.revision,
       encode: () => {
         // One extra item shows whether there is a next page.
-        const rows = view.services(call.namespace, { prefix, after, limit: limit + 1 }).map(serviceJson);
+        const rows = view
+          .services(call.namespace, { prefix, after, limit: limit + 1 })
+          .map((one) => serviceJson(one, view));
         const page: Json<"services"> = {
           revision: view.revision,
           services: rows.slice(0, limit),
@@ -113,7 +115,7 @@ function* withHealth(view: RegistryView, namespaces: Namespaces): Steps<Namespac
     do {
       const page = view.services(row.name, { prefix: "", after, limit: servicesPerStep });
       row.unhealthy += page.filter(
-        (one) => problemsOfService(serviceJson(one), Date.now()).length > 0,
+        (one) => problemsOfService(serviceJson(one, view), Date.now()).length > 0,
       ).length;
       after = page[servicesPerStep - 1]?.name ?? null;
       yield;

@@ -13,7 +13,7 @@ import {
 } from "../../../state/registry/checks.ts";
 import type { Register } from "../../../state/registry/commands.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
-import type { Declaration } from "../../../state/registry/model.ts";
+import { ownHold, type Declaration, type Instance } from "../../../state/registry/model.ts";
 import { integer, listOf, oneOf, pairs, pattern, strict, text } from "../../../serving/input/schema-parts.ts";
 
 const flag = z.boolean({ error: "must be true or false" });
@@ -137,7 +137,23 @@ export function toProbe(given: GivenProbe, id = serviceCheckId): ProbeCheck {
 
 // ------------------------------------------------------------------ responses
 
-export function checkJson({ definition, result }: Check, declared: Declaration): CheckState {
+export function checksJson(instance: Instance): readonly CheckState[] {
+  const held = heldChecks(instance);
+  return instance.checks.map((check) => checkJson(check, instance.declared, held.includes(check)));
+}
+
+/** The mark of an instance names no check. Among TTL checks, the shortest runs out first when a provider falls silent. */
+function heldChecks(instance: Instance): readonly Check[] {
+  if (ownHold(instance) === null) return [];
+  const working = instance.checks.filter(({ result }) => result.status !== "critical");
+  const silent = working.filter(({ result }) => result.silentFor.length > 0);
+  if (silent.length > 0 || instance.hasLease) return silent;
+  const ttlOf = ({ definition }: Check): number => (definition.kind === "ttl" ? definition.ttlMs : Infinity);
+  const shortest = Math.min(...working.map(ttlOf));
+  return working.filter((check) => check.definition.kind === "ttl" && ttlOf(check) === shortest);
+}
+
+function checkJson({ definition, result }: Check, declared: Declaration, isOverdue: boolean): CheckState {
   const { id, name, kind } = definition;
   const { status, output, sinceAt, member, silentFor, isHeld } = result;
   return {
@@ -152,7 +168,7 @@ export function checkJson({ definition, result }: Check, declared: Declaration):
     since: new Date(sinceAt).toISOString(),
     member: member ?? undefined,
     silentFor: silentFor.length > 0 ? silentFor : undefined,
-    held: isHeld ? true : undefined,
+    held: isHeld || isOverdue ? true : undefined,
   };
 }
 

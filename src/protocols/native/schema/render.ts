@@ -6,18 +6,27 @@
 import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
 import type { ResponseHeaders } from "../../../serving/listeners/http/response.ts";
 import { revisionTag } from "../../../serving/listeners/http/preconditions.ts";
-import type { HistoryEventJson, InstanceJson, Json, ServiceJson, SettingsJson } from "../../../api/types.ts";
+import type {
+  HeldJson,
+  HistoryEventJson,
+  InstanceJson,
+  Json,
+  ServiceJson,
+  SettingsJson,
+} from "../../../api/types.ts";
+import { heldAmong } from "../../../api/diagnosis/held.ts";
 import type { TrafficSplit, TrafficSplitJson } from "../../../base/lib/traffic-split.ts";
 import {
   effective,
+  type Held,
   type Instance,
   type Override,
   type ServiceSettings,
 } from "../../../state/registry/model.ts";
 import { isSuspect, statusCause } from "../../../state/registry/status.ts";
-import type { HistoryEvent, ServiceSummary } from "../../../state/registry/view.ts";
+import type { HistoryEvent, RegistryView, ServiceSummary } from "../../../state/registry/view.ts";
 import type { Caller, SuccessOf, ServingCore } from "../../../serving/contract.ts";
-import { checkJson, serviceCheckJson } from "./checks.ts";
+import { checksJson, serviceCheckJson } from "./checks.ts";
 
 /**
  * An instance as lists and watches show it. It depends on the instance alone, so it can be encoded once for
@@ -43,14 +52,31 @@ export function instanceJson(instance: Instance): InstanceJson {
     statusReason: statusReason ?? undefined,
     ttlMs: shown.ttlMs,
     heartbeats: instance.hasLease ? undefined : false,
-    checks: checks.length > 0 ? checks.map((check) => checkJson(check, declared)) : undefined,
+    checks: checks.length > 0 ? checksJson(instance) : undefined,
     incarnation: instance.incarnation,
     revision: instance.revision,
     registeredAt: rfc3339(instance.registeredAt),
     suspect: isSuspect(instance) ? true : undefined,
+    held: heldJson(instance),
     override: override === null ? undefined : { ...overridden(override, override), reason: override.reason },
     declared: override === null ? undefined : overridden(override, declared),
   };
+}
+
+export function heldJson({ held }: Instance): HeldJson | undefined {
+  if (held === null) return undefined;
+  const { cause, lastHeardAt, leavesAt } = byWallClock(held);
+  return {
+    cause,
+    member: held.member ?? undefined,
+    lastHeardAt: rfc3339(lastHeardAt),
+    leavesAt: rfc3339(leavesAt),
+    withNode: held.isOfNode ? true : undefined,
+  };
+}
+
+function byWallClock({ cause, heardAt, until, wallOffsetMs }: Held) {
+  return { cause, lastHeardAt: heardAt + wallOffsetMs, leavesAt: until + wallOffsetMs };
 }
 
 /** The fields that an override sets, with their values in `source`. */
@@ -110,8 +136,14 @@ export function historyJson(event: HistoryEvent): HistoryEventJson {
   };
 }
 
-export function serviceJson({ lastInstance, ...summary }: ServiceSummary): ServiceJson {
-  return { ...summary, lastInstance: lastInstance && { ...lastInstance, at: rfc3339(lastInstance.at) } };
+export function serviceJson({ lastInstance, ...summary }: ServiceSummary, view: RegistryView): ServiceJson {
+  const instances = summary.protected ? view.instances(summary.namespace, summary.name) : [];
+  const held = heldAmong(instances.flatMap((one) => (one.held === null ? [] : byWallClock(one.held))));
+  return {
+    ...summary,
+    held: held && { ...held, lastHeardAt: rfc3339(held.lastHeardAt), leavesAt: rfc3339(held.leavesAt) },
+    lastInstance: lastInstance && { ...lastInstance, at: rfc3339(lastInstance.at) },
+  };
 }
 
 /** Clients renew after a third of the TTL, so that three tries fit into one TTL. */

@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { sumOf } from "../../../base/lib/traffic-split.ts";
 import type { Patch } from "../../../state/registry/commands.ts";
+import { releasedMax } from "../../../base/lib/hold-causes.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import type { ServiceSettings } from "../../../state/registry/model.ts";
 import { changes, declaration, session, tags, version, weight } from "../../../serving/input/registration.ts";
@@ -149,6 +150,10 @@ const trafficSplit = z
   .describe(
     "The percentage of the calls for each version of the instances. It replaces the whole split; `{}` ends it. The remainder of 100 goes to the other versions.",
   );
+
+export const release = strict({
+  ids: listOf(serviceName, 1, releasedMax).describe("The ids of the instances."),
+});
 
 export const settingsChange = strict({
   protectionMinInstances: integer(0, registryLimits.protectionMinInstancesMax).optional(),
