@@ -5,6 +5,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.imps.CuratorFrameworkState;
@@ -14,6 +15,7 @@ import org.apache.curator.x.discovery.ServiceCache;
 import org.apache.curator.x.discovery.ServiceDiscovery;
 import org.apache.curator.x.discovery.ServiceDiscoveryBuilder;
 import org.apache.curator.x.discovery.ServiceInstance;
+import org.apache.curator.x.discovery.details.JsonInstanceSerializer;
 import org.apache.curator.x.discovery.details.ServiceCacheListener;
 
 /** Providers and consumers on Curator's service discovery. The README.md of the real clients describes the input and the output. */
@@ -53,8 +55,15 @@ public class Main {
         .build();
   }
 
-  static ServiceDiscovery<Void> discovery(CuratorFramework client) throws Exception {
-    ServiceDiscovery<Void> discovery = ServiceDiscoveryBuilder.builder(Void.class).client(client).basePath("/services").build();
+  static ServiceDiscovery<Void> discovery(CuratorFramework client, Runnable beforeWrite) throws Exception {
+    JsonInstanceSerializer<Void> serializer = new JsonInstanceSerializer<>(Void.class) {
+      public byte[] serialize(ServiceInstance<Void> instance) throws Exception {
+        beforeWrite.run();
+        return super.serialize(instance);
+      }
+    };
+    ServiceDiscovery<Void> discovery =
+        ServiceDiscoveryBuilder.builder(Void.class).client(client).basePath("/services").serializer(serializer).build();
     discovery.start();
     return discovery;
   }
@@ -63,15 +72,18 @@ public class Main {
     CountDownLatch connected = new CountDownLatch(1);
     client.getConnectionStateListenable().addListener((unused, state) -> {
       if (state.isConnected()) connected.countDown();
-      // After it has reconnected, Curator deletes its own node and creates it again, even in the same session.
-      if (state == ConnectionState.LOST || state == ConnectionState.RECONNECTED) System.out.println("gave-up " + id);
+      if (state == ConnectionState.LOST) System.out.println("gave-up " + id);
     });
     client.start();
-    // It does so at the first connection too, which must not count as a loss.
+    // On each connection, Curator deletes a registered provider and creates it again. The start must not count as a loss.
     connected.await();
     ServiceInstance<Void> instance = ServiceInstance.<Void>builder()
         .name(service).address(own.getHost()).port(own.getPort()).build();
-    ServiceDiscovery<Void> discovery = discovery(client);
+    // A listener for the reconnect may run after Curator's own, when the node is gone already.
+    AtomicInteger writes = new AtomicInteger();
+    ServiceDiscovery<Void> discovery = discovery(client, () -> {
+      if (writes.incrementAndGet() > 1) System.out.println("gave-up " + id);
+    });
     while (client.getState() == CuratorFrameworkState.STARTED) {
       try {
         discovery.registerService(instance);
@@ -86,7 +98,7 @@ public class Main {
   /** A ServiceProvider chooses from such a cache. */
   static Void consume(String id, CuratorFramework client, String service) throws Exception {
     client.start();
-    ServiceCache<Void> cache = discovery(client).serviceCacheBuilder().name(service).build();
+    ServiceCache<Void> cache = discovery(client, () -> {}).serviceCacheBuilder().name(service).build();
     ServiceCacheListener listener = new ServiceCacheListener() {
       public synchronized void cacheChanged() {
         StringBuilder line = new StringBuilder("list " + id);
