@@ -12,7 +12,6 @@ import type { Departure, Silence, Wait } from "./data/holds.ts";
 import type { Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
 import { connectionSession, type Instance } from "./model.ts";
-import { hasCriticalCheck } from "./data/service.ts";
 import { addressOf, isOnlySilent } from "./silence.ts";
 import { checkWait, leaseWait } from "./waits.ts";
 
@@ -64,10 +63,7 @@ export function noteSignOfLife(state: RegistryState, registration: Registration)
   const isUsual = suspicion === null && instance.held === null && now - heardAt <= pauseFactor * pauseMs;
   const silence =
     isUsual && now < dueAt ? null : (silenceAt(now, state, registration) ?? failedSilently(instance));
-  // The first pause only shows the client's pace.
-  const isKnown =
-    pauseMs > 0 || suspicion !== null || registration.firstDeadline <= now || hasCriticalCheck(instance);
-  if (silence !== null && isKnown) {
+  if (silence !== null) {
     registration.lastSilence = { ...silence, endedAt: now };
     registration.heardSince = now;
   }

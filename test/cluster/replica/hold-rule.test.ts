@@ -4,9 +4,10 @@ import { expect, test } from "vitest";
 import { look } from "../../../src/cluster/replica/expiry/rule.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import type { Trouble } from "../../../src/state/registry/commands.ts";
-import type { ServiceSettings } from "../../../src/state/registry/model.ts";
+import { statusOf, type ServiceSettings } from "../../../src/state/registry/model.ts";
 import { bytes, put, transaction } from "../../state/keyspace/keys.ts";
 import { anEnvelope, Harness } from "../../state/machine/harness.ts";
+import { checked, report, ttlCheck } from "../../support/checks.ts";
 import { aDeclaration, aKey, deregister, register } from "../../support/commands.ts";
 import { expireAt } from "../../support/expiry.ts";
 
@@ -215,6 +216,16 @@ test.for([
     expect(shop.ids("cart")).toEqual([]);
   },
 );
+
+test("a TTL check has a whole TTL for its next heartbeat once its member has recovered", () => {
+  const shop = new Shop();
+  shop.ok(checked("a", [ttlCheck("ttl", 30_000)]));
+  shop.ok(report("a", "ttl", "passing"));
+  shop.now = 45_000;
+  shop.trouble({ cause: "member", member: "n1" }, 10_000);
+  const statusAfter = (ms: number): string => (shop.pass(ms), statusOf(shop.find(aKey("a"))));
+  expect([statusAfter(29_999), statusAfter(1)]).toEqual(["up", "down"]);
+});
 
 test("after an outage, a lock passes on within twice its TTL", () => {
   const shop = new Shop();

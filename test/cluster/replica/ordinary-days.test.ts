@@ -92,9 +92,13 @@ describe("a dead provider leaves", () => {
       provider.pinnedTo = local.includes(provider) ? follower : fleet.leader;
     fleet.pass(2 * kind.everyMs);
     fleet.world.crash(follower, true);
-    fleet.kill(local, ({ by, ttlMs }) => (by === "connection" ? 30_000 : 2 * ttlMs) + commitMs, {
-      closes: false,
-    });
+    fleet.kill(
+      local,
+      ({ by, ttlMs }) => (by === "connection" ? 30_000 : 2 * ttlMs + (by === "check" ? 2_000 : 0)) + commitMs,
+      {
+        closes: false,
+      },
+    );
     fleet.passUntilTheDeadHaveLeft();
   });
 

@@ -21,10 +21,12 @@ const goesOnMs = 2_000;
 export type Delay = Pick<Hold, "cause" | "member" | "until">;
 
 export class LostTime {
+  readonly #now: number;
   readonly #ofCluster: readonly TroubleSpan[];
   readonly #ofMembers: readonly TroubleSpan[];
 
-  constructor(troubles: readonly TroubleSpan[]) {
+  constructor(troubles: readonly TroubleSpan[], now: number) {
+    this.#now = now;
     this.#ofCluster = troubles.filter(({ cause }) => cause === "slow" || cause === "outage");
     this.#ofMembers = troubles.filter(({ cause }) => cause === "member");
   }
@@ -37,8 +39,8 @@ export class LostTime {
     return lostMs;
   }
 
-  goesOn(now: number): boolean {
-    return this.#ofCluster.some(({ cause, lastAt }) => cause === "slow" && now - lastAt < goesOnMs);
+  get isClusterSlow(): boolean {
+    return this.#ofCluster.some(({ cause, lastAt }) => cause === "slow" && this.#now - lastAt < goesOnMs);
   }
 
   /** The failure of the member that heard the provider last, if that may be the reason for its silence. */
@@ -64,8 +66,21 @@ export class LostTime {
       // A TTL check has no time for a second attempt, and a balancer sends each heartbeat to another member.
       const mayHaveUsed = wait.kind === "heartbeat" && heardAt < span.since + balancerMs;
       if (span.member !== wait.member && !mayHaveUsed) continue;
-      allow(span, (isConnection ? Math.max(heardAt, span.since) + moveMs : heardAt + 2 * ttlMs) + lostMs);
+      allow(span, this.#afterFailure(span, wait, isConnection) + lostMs);
     }
     return latest;
+  }
+
+  #afterFailure(
+    { since, lastAt }: TroubleSpan,
+    { kind, heardAt, ttlMs }: Wait,
+    isConnection: boolean,
+  ): number {
+    if (isConnection) return Math.max(heardAt, since) + moveMs;
+    const twiceItsTtl = heardAt + 2 * ttlMs;
+    if (kind !== "heartbeat") return twiceItsTtl;
+    // A heartbeat that hung at the member fails when that recovers, and the next one comes an interval later.
+    const hasRecovered = lastAt < Math.min(twiceItsTtl, this.#now - goesOnMs);
+    return Math.max(twiceItsTtl + goesOnMs, hasRecovered ? lastAt + ttlMs : 0);
   }
 }

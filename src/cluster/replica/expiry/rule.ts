@@ -79,7 +79,7 @@ class Rule {
     this.#now = now;
     this.#troubles = view.mayHold ? troubles : [];
     this.#breaks = breaks;
-    this.#lost = new LostTime(this.#troubles);
+    this.#lost = new LostTime(this.#troubles, now);
     this.#census = new Census(view, this.#lost, now);
     this.#overdue = view.overdue(now, number);
   }
@@ -271,7 +271,7 @@ class Rule {
     for (const [instance, { provider, hold }] of this.#held) {
       const marked = ownHold(instance);
       // While the cluster is slow, the hold would grow with every look.
-      const isOpen = hold.cause === "slow" && this.#lost.goesOn(this.#now);
+      const isOpen = hold.cause === "slow" && this.#lost.isClusterSlow;
       const latest = provider.dueAt + longestMs;
       const shown = isOpen ? { ...hold, until: latest, locksUntil: latest } : hold;
       const isNews = marked === null ? hold.until - this.#now >= markedMsMin : differ(marked, shown);
