@@ -11,7 +11,7 @@ import { isFailing, isProbe } from "./checks.ts";
 import type { Departure, Silence, Wait } from "./data/holds.ts";
 import type { Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
-import { connectionSession, type Instance } from "./model.ts";
+import { connectionSession, type Declaration, type Instance } from "./model.ts";
 import { addressOf, isOnlySilent } from "./silence.ts";
 import { checkWait, leaseWait } from "./waits.ts";
 
@@ -78,6 +78,18 @@ function failedSilently({ checks }: Instance): Silence | null {
   return since === undefined
     ? null
     : { heardAt: since, missedAt: since, isClosed: false, member: null, endedAt: Infinity };
+}
+
+/** A registration under a known id is a return, unless it has another address. */
+export function noteRegistration(
+  state: RegistryState,
+  registration: Registration,
+  declared: Declaration,
+): void {
+  if (addressOf(declared) === addressOf(registration.instance.declared))
+    return noteSignOfLife(state, registration);
+  noteDeparture(state, registration);
+  Object.assign(registration, { heardAt: state.now, heardSince: state.now, pauseMs: 0, lastSilence: null });
 }
 
 /** It stays evidence for those that fell silent with it. And some clients return under a new id. */

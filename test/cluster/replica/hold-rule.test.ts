@@ -227,6 +227,30 @@ test("a TTL check has a whole TTL for its next heartbeat once its member has rec
   expect([statusAfter(29_999), statusAfter(1)]).toEqual(["up", "down"]);
 });
 
+test("the connections of a failed member stay for as long as others of them keep arriving, with one mark each", () => {
+  const shop = new Shop();
+  const connect = (pod: string, member: string): unknown =>
+    shop.ok({ ...register(pod, { host: pod }, "cart"), session: `connection:${member}` }, { member });
+  for (const pod of pods("cart", 20)) connect(pod, "n1");
+  shop.trouble({ cause: "member", member: "n1" }, 0);
+  shop.run(20);
+  for (let arrived = 1; arrived < 20; arrived += 1) {
+    for (const pod of pods("cart", arrived)) connect(pod, "n2");
+    shop.run(4);
+  }
+  const lines = shop.registry.history("default", "cart", { id: "cart20", beforeRevision: null, limit: 9 });
+  expect(lines.map(({ type }) => type)).toEqual(["suspect", "registered"]);
+  shop.run(6);
+  expect(shop.ids("cart")).toHaveLength(19);
+});
+
+test("a known id that registers at the address of a held instance takes it", () => {
+  const shop = cutOff();
+  shop.ok(register("pay1", { host: "cart1", ttlMs }, "pay"));
+  shop.pass(0);
+  expect(shop.ids("cart")).toEqual(["cart2"]);
+});
+
 test("after an outage, a lock passes on within twice its TTL", () => {
   const shop = new Shop();
   shop.ok({ kind: "grantLease", id: "l", ttlMs, atEnd: "delete", data: bytes("") });

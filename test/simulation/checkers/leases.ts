@@ -148,7 +148,9 @@ export class Leases {
     const latest = stamp - this.#clocks.lateMaxMs - 1;
     const first = registry.nextDeadline();
     if (first === null || first > latest) return;
-    if (!isAnythingExpiring(registry, stamp, latest)) {
+    // The leader writes lasting trouble to the log only once a second.
+    const mayKnowMore = registry.expiry.troubles.some(({ lastAt }) => stamp - lastAt <= 1_000);
+    if (mayKnowMore || !isAnythingExpiring(registry, stamp, latest)) {
       this.#allHeldAt = stamp;
       return;
     }

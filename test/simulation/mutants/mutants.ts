@@ -303,7 +303,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "protection counts an instance that is back",
-    file: "state/registry/data/protection.ts",
+    file: "state/registry/data/expiry-window.ts",
     find: `Math.min(window.removed, missing)`,
     replace: `window.removed`,
     unitTest: { file: "test/member/probes/simulation.test.ts", error: /a failure was not seen/ },
@@ -443,7 +443,7 @@ export const mutants: readonly Mutant[] = [
     replace: `longestMs = 400_000`,
     unitTest: {
       file: "test/cluster/replica/ordinary-days.test.ts",
-      only: "whole namespace has died: nacos",
+      only: "whole namespace has died: etcd",
       error: /a dead provider is still listed/,
     },
   },

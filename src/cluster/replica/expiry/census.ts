@@ -78,6 +78,7 @@ export class Census {
   readonly #now: number;
   readonly #peers = new Map<string, readonly Provider[]>();
   readonly #departures = new Map<string, readonly Departure[]>();
+  readonly #returns = new Map<string, number>();
   readonly #services = new Map<string, ServiceCount>();
   readonly #namespaces = new Map<string, NamespaceCount>();
 
@@ -104,10 +105,7 @@ export class Census {
 
   ofNamespace(namespace: string, silence: Silence): NamespaceCount {
     return once(this.#namespaces, `${namespace} ${keyOf(silence)}`, () => {
-      const sample = (): Provider[] => this.#view.sample(namespace, sampleSize).filter(speaksForItsMachine);
-      const peers = this.#peersOf(namespace, sample).map(
-        (peer) => [peer, this.#silenceOf(peer, silence)] as const,
-      );
+      const peers = this.#sampleOf(namespace).map((peer) => [peer, this.#silenceOf(peer, silence)] as const);
       const firstHeardAt = peers.reduce(
         (first, [peer, own]) =>
           this.#isHeard(peer, own, silence) ? Math.min(first, heardSince(peer, silence)) : first,
@@ -133,6 +131,23 @@ export class Census {
           addSilent(gone, gone.silence, false);
       return { all, connected, firstHeardAt };
     });
+  }
+
+  /** When a connection of this member was last back from a silence; -Infinity if none is. */
+  lastReturnFrom(member: string, namespace: string): number {
+    return once(this.#returns, `${namespace} ${member}`, () =>
+      Math.max(
+        ...this.#sampleOf(namespace).map(({ isConnection, lastSilence }) =>
+          isConnection && lastSilence?.member === member ? lastSilence.endedAt : -Infinity,
+        ),
+      ),
+    );
+  }
+
+  #sampleOf(namespace: string): readonly Provider[] {
+    return this.#peersOf(namespace, () =>
+      this.#view.sample(namespace, sampleSize).filter(speaksForItsMachine),
+    );
   }
 
   /** `own`: the peer's silence. */

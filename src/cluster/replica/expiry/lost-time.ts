@@ -18,7 +18,10 @@ const balancerMs = 60_000;
 /** Trouble that was seen this recently has probably not ended. */
 const goesOnMs = 2_000;
 
-export type Delay = Pick<Hold, "cause" | "member" | "until">;
+export interface Delay extends Pick<Hold, "cause" | "member" | "until"> {
+  /** Its reason goes on, so the next look will find a later end. */
+  readonly isGrowing?: boolean;
+}
 
 export class LostTime {
   readonly #now: number;
@@ -39,10 +42,6 @@ export class LostTime {
     return lostMs;
   }
 
-  get isClusterSlow(): boolean {
-    return this.#ofCluster.some(({ cause, lastAt }) => cause === "slow" && this.#now - lastAt < goesOnMs);
-  }
-
   /** The failure of the member that heard the provider last, if that may be the reason for its silence. */
   failureBehind({ member, heardAt, missedAt }: Silence): TroubleSpan | undefined {
     return this.#ofMembers.find(
@@ -56,7 +55,7 @@ export class LostTime {
     const lostMs = this.between(heardAt, Infinity);
     let latest: Delay = { cause: "slow", member: null, until: dueAt + lostMs };
     const allow = ({ cause, member }: TroubleSpan, until: number): void => {
-      if (until > latest.until) latest = { cause, member, until };
+      if (until >= latest.until) latest = { cause, member, until };
     };
     for (const span of this.#ofCluster)
       if (span.lastAt >= heardAt && (span.cause === "outage" || span.lastAt - span.since >= longTroubleMs))
@@ -68,7 +67,10 @@ export class LostTime {
       if (span.member !== wait.member && !mayHaveUsed) continue;
       allow(span, this.#afterFailure(span, wait, isConnection) + lostMs);
     }
-    return latest;
+    const isSlow = this.#ofCluster.some(
+      ({ cause, lastAt }) => cause === "slow" && this.#now - lastAt < goesOnMs,
+    );
+    return { ...latest, isGrowing: isSlow };
   }
 
   #afterFailure(

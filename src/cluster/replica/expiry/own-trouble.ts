@@ -14,6 +14,9 @@ const slowMs = 1_500;
 /** After a pause of this member, the others' reports are out of date for this long. */
 const reportsRenewedMs = 1_500;
 
+/** Trouble that returns sooner has not ended. */
+const calmMsMin = 1_000;
+
 export class OwnTrouble {
   readonly #driver: RaftDriver;
   readonly #applier: Applier;
@@ -24,6 +27,8 @@ export class OwnTrouble {
   #ledInTerm = -1;
   /** The same in cluster time. */
   #ledAt = 0;
+  /** The cluster time at which each trouble was last seen in this term. */
+  readonly #seenAt = new Map<string, number>();
   #lookedAtMs = -Infinity;
   #resumedAtMs = -Infinity;
   #members: readonly NodeId[] = [];
@@ -48,13 +53,13 @@ export class OwnTrouble {
     this.#members = core.membership.members.map(({ id }) => id);
     if (!isLeader) return [];
 
-    const seen = (cause: TroubleSpan["cause"], member: NodeId | null, since: number): TroubleSpan => ({
-      cause,
-      member,
-      namespace: null,
-      since: Math.max(0, Math.floor(since)),
-      lastAt: now,
-    });
+    if (isNewTerm) this.#seenAt.clear();
+    const seen = (cause: TroubleSpan["cause"], member: NodeId | null, since: number): TroubleSpan => {
+      const seenAt = this.#seenAt.get(`${cause} ${member}`) ?? -Infinity;
+      this.#seenAt.set(`${cause} ${member}`, now);
+      const joined = since - seenAt < calmMsMin ? Math.min(since, seenAt) : since;
+      return { cause, member, namespace: null, since: Math.max(0, Math.floor(joined)), lastAt: now };
+    };
     const failing = nowMs - this.#resumedAtMs < reportsRenewedMs ? [] : this.#health.troubledMembers;
     const { voters } = core.membership;
     const areMostFailing = failing.filter((id) => voters.includes(id)).length > voters.length / 2;

@@ -58,6 +58,12 @@ interface Case {
   readonly mayHaveLocks: boolean;
 }
 
+interface Kept {
+  readonly provider: Provider;
+  readonly hold: Hold;
+  readonly isGrowing: boolean;
+}
+
 class Rule {
   readonly #view: ExpiryView;
   readonly #now: number;
@@ -66,7 +72,7 @@ class Rule {
   readonly #lost: LostTime;
   readonly #census: Census;
   readonly #overdue: readonly Overdue[];
-  readonly #held = new Map<Instance, { readonly provider: Provider; readonly hold: Hold }>();
+  readonly #held = new Map<Instance, Kept>();
   /** By service: the expiries of this look, which its window does not have yet. */
   readonly #expiries = new Map<string, number>();
   readonly #awaitedMs = new Map<string, number>();
@@ -161,9 +167,10 @@ class Rule {
     const lockEnd = (): number =>
       Math.max(this.#lockEnd(wait), chosen === own ? 0 : this.#lockEndInNamespace(one));
     const locksUntil = Math.min(chosen.until, one.mayHaveLocks ? lockEnd() : Infinity);
-    const hold = { ...chosen, heardAt: silence.heardAt, locksUntil };
+    const { cause, member, until, isGrowing = false } = chosen;
+    const hold = { cause, member, heardAt: silence.heardAt, until, locksUntil };
     if (chosen.until < (this.#held.get(instance)?.hold.until ?? Infinity))
-      this.#held.set(instance, { provider, hold });
+      this.#held.set(instance, { provider, hold, isGrowing });
     return hold;
   }
 
@@ -175,9 +182,15 @@ class Rule {
     return this.#newcomers.haveTakenAddressOf(provider, silence);
   }
 
-  #forOwnTrouble({ provider, wait }: Case): Delay {
-    const delay = this.#lost.delayOf(wait, provider.isConnection);
-    return { ...delay, until: Math.min(delay.until, wait.dueAt + longestMs) };
+  /** Thousands of connections need longer to move than a few. They keep their time while others are still arriving. */
+  #forOwnTrouble({ provider: { instance, isConnection }, wait }: Case): Delay {
+    const delay = this.#lost.delayOf(wait, isConnection);
+    const isMoving = isConnection && delay.member !== null;
+    const movesBy = isMoving
+      ? this.#census.lastReturnFrom(delay.member, instance.namespace) + reconnectMs
+      : 0;
+    const until = Math.min(Math.max(delay.until, movesBy), wait.dueAt + longestMs);
+    return { ...delay, until, isGrowing: delay.isGrowing || movesBy > delay.until };
   }
 
   /** If much of the namespace fell silent together, the fault may be on the way to Rollcall. */
@@ -268,12 +281,11 @@ class Rule {
   /** The marks that are missing or outdated. */
   #newMarks(): Mark[] {
     const marks: Mark[] = [];
-    for (const [instance, { provider, hold }] of this.#held) {
+    for (const [instance, { provider, hold, isGrowing }] of this.#held) {
       const marked = ownHold(instance);
-      // While the cluster is slow, the hold would grow with every look.
-      const isOpen = hold.cause === "slow" && this.#lost.isClusterSlow;
+      // Such a hold would need a new mark at every look.
       const latest = provider.dueAt + longestMs;
-      const shown = isOpen ? { ...hold, until: latest, locksUntil: latest } : hold;
+      const shown = isGrowing ? { ...hold, until: latest, locksUntil: latest } : hold;
       const isNews = marked === null ? hold.until - this.#now >= markedMsMin : differ(marked, shown);
       const isDue = isNews || (marked === null && hold.cause === "protection");
       if (isDue) marks.push({ incarnation: instance.incarnation, dueAt: provider.dueAt, hold: shown });

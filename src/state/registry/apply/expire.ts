@@ -35,7 +35,7 @@ export function expireOne(context: Context, registration: Registration): boolean
     keepDown(context, registration, health.keepDownMs);
     return false;
   }
-  const reason = expiryReason(state, registration);
+  const reason = expiryReason(state, registration) + heldInWords(context, registration);
   const lastRenewal = lastRenewalOf(registration);
   removeInstance(context, registration, "expired", { type: "expired", reason, lastRenewal });
   return true;
@@ -64,4 +64,10 @@ function expiryReason(state: RegistryState, registration: Registration): string 
   if (suspicion?.cause === "protection")
     return `overdue, kept by mass-expiry protection for as long as it may${through}`;
   return `not renewed for ${instance.declared.ttlMs} ms${through}`;
+}
+
+/** Only a release has an author. */
+function heldInWords({ envelope }: Context, { instance }: Registration): string {
+  if (instance.held === null) return "";
+  return envelope.by === null ? ", and its hold has ended" : ", and released from its hold";
 }

@@ -15,7 +15,7 @@ import {
   nameFault,
   tooLong,
 } from "../declaration.ts";
-import { noteSignOfLife } from "../hearing.ts";
+import { noteRegistration } from "../hearing.ts";
 import { limitsOf, registryLimits } from "../limits.ts";
 import {
   connectionSession,
@@ -187,7 +187,7 @@ function replace(
   const service = context.state.catalog.serviceOf(instance);
   const isTakeover = present.instance.session !== session;
   const reason = isTakeover ? "registered by another session" : "registered with another declaration";
-  noteSignOfLife(context.state, present);
+  noteRegistration(context.state, present, declared);
   // The connection belonged to the old incarnation.
   present.connection = 0;
   context.state.leases.release(present);
