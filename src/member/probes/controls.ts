@@ -199,6 +199,6 @@ function haveFallenSilent(silent: ReadonlySet<Planned>, sample: readonly Planned
   const machines = new Machines();
   for (const planned of sample)
     if (silent.has(planned)) machines.addSilent(planned.instance);
-    else machines.unbroken.add(planned.instance.declared.host);
+    else machines.addUnbroken(planned.instance);
   return machines.haveFallenSilent;
 }

@@ -127,9 +127,9 @@ test("instances that were registered and never renewed expire on time", () => {
   expect(shop.pass(ttlMs).expired).toBe(2);
 });
 
-test("one service that shrinks is not held, unless nobody in its namespace is heard", () => {
+test("one service that shrinks is not held, unless all of it is silent", () => {
   const [shrunk, silent] = [2, 3].map((count) => {
-    const shop = shopOf(pods("cart", 3));
+    const shop = shopOf([...pods("cart", 3), "pay1"]);
     shop.silence(...pods("cart", count));
     shop.run(10);
     return shop.ids("cart");

@@ -38,14 +38,16 @@ export class Machines {
   /** Those of `silent` that are back. */
   readonly returned = new Set<string>();
   readonly unbroken = new Set<string>();
-  /** The services of `silent`. Each agent counts as one. */
-  readonly services = new Set<string>();
+  /** The services of `silent` and of `unbroken`. Each agent counts as one. */
+  readonly #silentServices = new Set<string>();
+  readonly #unbrokenServices = new Set<string>();
 
-  /** Whether the fault may be on the way to Rollcall. One machine or one service fails by itself. */
+  /** Whether the fault may be on the way to Rollcall. One machine fails by itself, and one service may shrink. */
   get haveFallenSilent(): boolean {
-    const { silent, services, unbroken } = this;
+    const { silent, unbroken } = this;
     const isWide = silent.size > wideShare * (silent.size + unbroken.size);
-    return isWide && silent.size > 1 && (services.size > 1 || unbroken.size === 0);
+    const [service, another] = this.#silentServices;
+    return isWide && silent.size > 1 && (another !== undefined || !this.#unbrokenServices.has(service!));
   }
 
   /** Whether it certainly was, because the dead do not return. */
@@ -55,9 +57,18 @@ export class Machines {
 
   addSilent(instance: Instance, isBack = false): void {
     this.silent.add(instance.declared.host);
-    this.services.add(isNode(instance) ? instance.id : instance.service);
+    this.#silentServices.add(serviceOf(instance));
     if (isBack) this.returned.add(instance.declared.host);
   }
+
+  addUnbroken(instance: Instance): void {
+    this.unbroken.add(instance.declared.host);
+    this.#unbrokenServices.add(serviceOf(instance));
+  }
+}
+
+function serviceOf(instance: Instance): string {
+  return isNode(instance) ? instance.id : instance.service;
 }
 
 export interface NamespaceCount {
@@ -122,7 +133,7 @@ export class Census {
           addSilent(peer, own, own.endedAt <= this.#now);
         // A provider that has registered since says nothing about that time.
         else if (own === null && wasHeard(peer, silence) && peer.heardSince <= silence.missedAt)
-          for (const machines of groupsOf(peer)) machines.unbroken.add(peer.instance.declared.host);
+          for (const machines of groupsOf(peer)) machines.addUnbroken(peer.instance);
       }
       for (const gone of once(this.#departures, namespace, () =>
         this.#view.departures(namespace, sampleSize),
