@@ -372,6 +372,19 @@ test("the services of a held agent are marked, and its sessions end within twice
   expect(statusOf(member.registry.instance(shopKey)!)).toBe("up");
 });
 
+test("a held agent's services go down when another program registers the address of one of them", async () => {
+  const { start, member } = await site();
+  const agents = await Promise.all([start(), start({ name: "m1", address: "192.0.2.10", dataDir: null })]);
+  await Promise.all(agents.map((one) => one.kill()));
+  for (const node of ["web-1", "m1"]) member.commit(heartbeatOf(node));
+  member.advance(20_000);
+  const { declared } = member.registry.instance(shopKey)!;
+  const ledger = { namespace: "other", service: "ledger", id: "a", declared: { ...declared, metadata: [] } };
+  member.commit({ kind: "register", ...ledger, session: null, ifAbsent: false, ifRevision: null });
+  member.advance(200);
+  expect(statusOf(member.registry.instance(shopKey)!)).toBe("down");
+});
+
 test.each([
   [3, "n2", 7],
   [3, "n1", 12],

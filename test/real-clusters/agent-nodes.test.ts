@@ -58,7 +58,7 @@ test("when a member freezes, only the dead machine leaves, and a cut of all othe
   await soon(sessions).toEqual(["m0", "m2", "m3"]);
 
   for (const agent of agents) agent.isCutOff = true;
-  await soon(holds).toContainEqual(expect.objectContaining({ instances: 3 }));
+  await soon(holds).toContainEqual(expect.objectContaining({ instances: 6 }));
   expect(await resolve("web.service.consul")).toEqual(["127.0.1.0", "127.0.1.2", "127.0.1.3"]);
   expect(await sessions()).toEqual(["m0", "m2", "m3"]);
   await cluster.sameState();

@@ -62,7 +62,7 @@ function groupInWords({ namespace, holds }: Group): string {
   const kept = instances === 0 ? "overdue leases of keys" : counted(instances, "overdue instance");
   const [age, end, latest] = [ageMs, endsInMs, endsInMsMax].map(timeInWords);
   if (namespace !== null)
-    return `Expiry is held in the namespace ${namespace}, because ${causesInWords(holds)}. It keeps ${kept} for another ${end}, last heard ${age} ago.`;
+    return `Expiry is held in the namespace ${namespace}, because ${causesInWords(holds)}. It keeps ${kept} for another ${end}. The last of them was heard ${age} ago.`;
   const names = new Set(holds.flatMap(({ namespaces = [] }) => namespaces.map(({ name }) => name)));
   const later = end === latest ? "" : `, or up to ${latest} if the trouble lasts`;
   const where = names.size === 0 ? "" : ` Affected namespaces: ${firstOf(names)}.`;

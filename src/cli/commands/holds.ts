@@ -90,7 +90,7 @@ function whyNotReleased(name: string, instance: InstanceJson | undefined): strin
 }
 
 const help = `
-A hold keeps overdue instances listed for five minutes at most, after trouble of the cluster, or when much of a namespace falls
+A hold keeps overdue instances listed for up to five minutes, after trouble of the cluster, or when much of a namespace falls
 silent together. To see them: ${rollcall} services -A, then ${rollcall} instances SERVICE
 
 Release instances only if you know that they are dead. That needs the right to write the service. The commands end, off and on

@@ -4,6 +4,7 @@
  * another token deletes them.
  */
 
+import { shorten } from "../../base/lib/characters.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import { linksNamespace } from "../../base/lib/link-marks.ts";
 import { isInForce } from "../common/versions.ts";
@@ -235,7 +236,11 @@ export function actionOf(command: ActionCommand): Action {
     case "changeHolds":
       return action("holds.change", "cluster", command.change);
     case "releaseHeld":
-      return action("holds.change", joinNames(command.namespace, command.service), "release");
+      return action(
+        "holds.change",
+        joinNames(command.namespace, command.service),
+        shorten(200, `release ${command.ids.join(", ")}`),
+      );
     case "removeService":
       return action("service.remove", joinNames(command.namespace, command.service));
     case "setOverride": {

@@ -5,16 +5,25 @@ import { mix } from "../common/record-format.ts";
 import { isInForce } from "../common/versions.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { currentWindow } from "../registry/data/expiry-window.ts";
-import type { Departure, HoldInEffect, Silence, TroubleSpan, Wait } from "../registry/data/holds.ts";
+import type { Departure, HoldInEffect, Silence, TroubleSpan, Wait, Witness } from "../registry/data/holds.ts";
+import { heldWith } from "../registry/data/nodes.ts";
 import { Registration } from "../registry/data/registration.ts";
 import type { ProtectionWindow } from "../registry/data/service.ts";
-import { lastSilenceOf, providerWait, silenceBefore, traitsOf } from "../registry/hearing.ts";
+import {
+  hearingOf,
+  isOfCheck,
+  isRecent,
+  lastSilenceOf,
+  providerWait,
+  silenceBefore,
+  witnessOf,
+} from "../registry/hearing.ts";
 import { isNode, ownHold, type Instance, type ServiceSettings } from "../registry/model.ts";
 import type { End, Mark } from "./commands.ts";
 import { expiring, holdsInEffect } from "./due-version-9.ts";
 import { dueBy, followsKeys, incarnationOf, providersOf, waitOf, type Due, type Stores } from "./due.ts";
 
-export interface Provider {
+export interface Provider extends Witness {
   readonly instance: Instance;
   /** The first of its deadlines. */
   readonly dueAt: number;
@@ -26,10 +35,6 @@ export interface Provider {
   readonly silence: Silence | null;
   /** The last one from which it returned. */
   readonly lastSilence: Silence | null;
-  /** False if its registration is the only sign of life that it ever gave. */
-  readonly hasRenewed: boolean;
-  /** Whether it lives by a connection, whose end a member reports. */
-  readonly isConnection: boolean;
 }
 
 /** A deadline that has passed. */
@@ -103,7 +108,9 @@ export class ExpiryView {
       .sort((left, right) => left.at - right.at || incarnationOf(left) - incarnationOf(right));
     return dues.map((due) => {
       const wait = waitOf(this.#stores, due);
-      const providers = this.#endingWith(due, now).map((one) => this.#provider(one, wait));
+      const providers = this.#endingWith(due, now).map((one) =>
+        this.#provider(one, wait !== null && isOfCheck(wait), wait),
+      );
       const hasLocks = due.kind === "keyLease" && due.lease.keys.size > due.lease.describing.size;
       return { kind: due.kind, incarnation: incarnationOf(due), dueAt: due.at, wait, providers, hasLocks };
     });
@@ -164,10 +171,10 @@ export class ExpiryView {
     };
   }
 
-  /** All instances of its service, in no order. */
-  siblings(instance: Instance): readonly Provider[] {
+  /** All instances of its service, in no order. `byChecks`: see `registry/hearing.ts`. */
+  siblings(instance: Instance, byChecks: boolean): readonly Provider[] {
     const service = this.#stores.state.catalog.serviceOf(instance);
-    return Array.from(service.registrations(), (one) => this.#provider(one));
+    return Array.from(service.registrations(), (one) => this.#provider(one, byChecks));
   }
 
   instancesIn(namespace: string): number {
@@ -175,7 +182,7 @@ export class ExpiryView {
   }
 
   /** All instances of the namespace, or an even sample of this size. */
-  sample(namespace: string, size: number): readonly Provider[] {
+  sample(namespace: string, size: number, byChecks: boolean): readonly Provider[] {
     const { catalog, leases } = this.#stores.state;
     const all =
       this.instancesIn(namespace) <= size
@@ -186,18 +193,21 @@ export class ExpiryView {
             .filter(({ instance }) => instance.namespace === namespace);
     return all
       .take(size)
-      .map((one) => this.#provider(one))
+      .map((one) => this.#provider(one, byChecks))
       .toArray();
   }
 
-  /** The providers that have lately left the namespace in silence, thinned out like a sample of this size. */
-  departures(namespace: string, size: number): readonly Departure[] {
-    const step = Math.ceil(Math.max(1, this.instancesIn(namespace) / size));
-    return this.#stores.state.departures
-      .values()
-      .filter(({ instance }) => instance.namespace === namespace)
-      .filter((_, i) => i % step === 0)
-      .toArray();
+  /** The providers that have lately left in silence, by namespace. */
+  departures(now: number): ReadonlyMap<string, readonly Departure[]> {
+    const recent = this.#stores.state.departures.values().filter((one) => isRecent(one, now));
+    return Map.groupBy(recent, ({ namespace }) => namespace);
+  }
+
+  /** The instance, and if it is a node, those that are held with it. */
+  withThoseOnIt(instance: Instance): readonly Instance[] {
+    if (!isNode(instance)) return [instance];
+    const onIt = this.#stores.state.byNode.on(instance.id).map((one) => one.instance);
+    return [instance, ...onIt.filter((one) => heldWith(instance, one) !== null)];
   }
 
   /** The instances that have registered on these hosts since this time. This looks at every lease. */
@@ -208,7 +218,7 @@ export class ExpiryView {
       const holder = leases.holderOf(slot);
       if (!(holder instanceof Registration) || holder.heardSince < time || holder.lastSilence !== null)
         continue;
-      if (hosts.has(holder.instance.declared.host)) found.push(this.#provider(holder));
+      if (hosts.has(holder.instance.declared.host)) found.push(this.#provider(holder, false));
     }
     return found;
   }
@@ -224,17 +234,22 @@ export class ExpiryView {
     return last;
   }
 
-  #provider(registration: Registration, wait = providerWait(this.#stores.state, registration)): Provider {
-    const { instance, firstDeadline, heardAt, heardSince } = registration;
+  #provider(
+    registration: Registration,
+    byChecks: boolean,
+    wait = providerWait(this.#stores.state, registration, byChecks),
+  ): Provider {
+    const { instance, firstDeadline } = registration;
+    const hearing = hearingOf(registration, byChecks);
     const isRenewed = wait?.kind === "lease" || wait?.kind === "heartbeat";
     return {
       instance,
       dueAt: firstDeadline,
-      heardAt: isRenewed ? wait.heardAt : heardAt,
-      heardSince,
+      heardAt: isRenewed ? wait.heardAt : hearing.heardAt,
+      heardSince: hearing.heardSince,
       silence: wait && silenceBefore(wait, registration),
-      lastSilence: lastSilenceOf(this.#stores.state, registration),
-      ...traitsOf(registration),
+      lastSilence: lastSilenceOf(this.#stores.state, instance, hearing),
+      ...witnessOf(registration),
     };
   }
 

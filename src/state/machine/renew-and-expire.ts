@@ -88,13 +88,19 @@ export function applyReleaseHeld(
   const released = ids.slice(0, registryLimits.expiriesPerEntry).filter((id) => {
     const registration = catalog.find({ namespace, service, id });
     if (registration === null || ownHold(registration.instance) === null) return false;
-    const { instance, dueAt, checkDeadlines } = registration;
-    const isOfCheck = dueAt > now && checkDeadlines.some((at) => at <= now);
-    if (!isOfCheck && !instance.hasLease) return false;
-    endInstance(context, { kind: isOfCheck ? "check" : "lease", at: now, registration });
+    if (registration.dueAt > now && registration.checkDeadlines.some((at) => at <= now))
+      endChecks(context, registration);
+    else if (registration.instance.hasLease) endInstance(context, { kind: "lease", at: now, registration });
+    else return false;
     return true;
   });
   return { ok: true, kind: "releaseHeld", released };
+}
+
+function endChecks(context: KeyspaceContext, registration: Registration): void {
+  const { now } = context.state;
+  for (const _ of registration.checkDeadlines.filter((at) => at <= now))
+    if (endInstance(context, { kind: "check", at: now, registration })) return;
 }
 
 /** Returns false if the instance stays listed, such as with a critical check. */

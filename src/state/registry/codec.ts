@@ -136,7 +136,7 @@ function conditionFields(condition: Condition): readonly unknown[] | null {
     lapsed,
     drain?.reason ?? null,
     inherited === null ? null : [inherited.status, inherited.reason],
-    ...(held === null ? [] : [[...holdFields(held), held.wallOffsetMs, held.isOfNode]]),
+    ...(held === null ? [] : [[...holdFields(held), held.lastHeardAt, held.leavesAt, held.isOfNode]]),
   ];
 }
 
@@ -170,7 +170,12 @@ export function readHold(fields: FieldReader): Hold {
 }
 
 function readHeld(fields: FieldReader): Held {
-  return { ...readHold(fields), wallOffsetMs: fields.integer(), isOfNode: fields.boolean() };
+  return {
+    ...readHold(fields),
+    lastHeardAt: fields.integer(),
+    leavesAt: fields.integer(),
+    isOfNode: fields.boolean(),
+  };
 }
 
 /** Fields at the end that older releases do not know are written only up to the last one that is set. */

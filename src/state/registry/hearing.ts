@@ -2,30 +2,60 @@
  * When each provider was heard, and when it was last silent. The leader's rule for holds reads this. No command depends
  * on it, so it is in no record and in no hash, and a member that has just started does not know it.
  *
- * A registration has `heardAt`, its last sign of life; `pauseMs`, the time between its last two; `heardSince`, its
- * registration or its return; and `lastSilence`, which that return ended. All times are cluster times, and -1 is unknown.
+ * A lease may be renewed while the checks of its instance are cut off. So such an instance has a `Hearing` for each, and
+ * `byChecks` chooses between them. All times are cluster times.
  */
 
+import { isCopy } from "../../base/lib/link-marks.ts";
 import { joinNames } from "../../base/lib/names.ts";
+import { permanentMark } from "../../base/lib/reserved.ts";
+import { isStoppedAgent } from "./agents.ts";
 import { isFailing, isProbe } from "./checks.ts";
-import type { Departure, Silence, Wait } from "./data/holds.ts";
+import type { Departure, Hearing, Silence, Wait, Witness } from "./data/holds.ts";
 import type { Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
-import { connectionSession, type Declaration, type Instance } from "./model.ts";
+import { connectionSession, isNode, type Declaration, type Instance } from "./model.ts";
 import { addressOf, isOnlySilent } from "./silence.ts";
-import { checkWait, leaseWait } from "./waits.ts";
+import { checkWait, isElection, leaseWait } from "./waits.ts";
 
 /** Only a pause that is this much longer than the one before can be a silence. */
 const pauseFactor = 1.5;
 const departuresMax = 10_000;
 const departureLastsMs = 300_000;
 
+function isHeardTwice({ hasLease, checks }: Instance): boolean {
+  return hasLease && checks.length > 0;
+}
+
+export function hearingOf(registration: Registration, byChecks: boolean): Hearing {
+  if (!byChecks || !isHeardTwice(registration.instance)) return registration;
+  const { heardSince } = registration;
+  return (registration.checkHearing ??= { heardAt: heardSince, heardSince, pauseMs: 0, lastSilence: null });
+}
+
+/** What the provider's next sign of life would renew; null for nothing. */
+export function providerWait(
+  state: RegistryState,
+  registration: Registration,
+  byChecks: boolean,
+): Wait | null {
+  const ofLease = byChecks && isHeardTwice(registration.instance) ? null : leaseWait(state, registration);
+  const wait = ofLease ?? checkWait(state, registration);
+  return wait?.kind === "removal" ? null : wait;
+}
+
+export function isOfCheck({ kind }: Wait): boolean {
+  return kind === "probe" || kind === "heartbeat";
+}
+
 /** The silence that ends in this wait. It may not have begun yet. */
-export function silenceBefore(wait: Wait, { instance, suspicion, pauseMs }: Registration): Silence {
+export function silenceBefore(wait: Wait, registration: Registration): Silence {
   const { kind, member, ttlMs, dueAt } = wait;
-  const lasting = { isClosed: false, member, endedAt: Infinity };
+  const { instance, suspicion } = registration;
+  const lasting = { isClosed: false, isOfCheck: isOfCheck(wait), member, endedAt: Infinity };
   if (kind === "probe") return { ...lasting, heardAt: dueAt - probingMs(instance), missedAt: dueAt };
   const heardAt = kind === "connection" ? suspicion!.lastRenewal : wait.heardAt;
+  const { pauseMs } = hearingOf(registration, lasting.isOfCheck);
   // Clients renew a lease after a third of its TTL, and a TTL check after up to two thirds. Some are always later.
   const usualMs = Math.max(ttlMs * (kind === "heartbeat" ? 0.75 : 0.5), 1.125 * pauseMs);
   const missedAt = heardAt + Math.floor(Math.min(usualMs, 0.9 * ttlMs));
@@ -44,40 +74,44 @@ function probingMs({ checks }: Instance): number {
   );
 }
 
-/** What the provider's next sign of life would renew; null for nothing. */
-export function providerWait(state: RegistryState, registration: Registration): Wait | null {
-  const wait = leaseWait(state, registration) ?? checkWait(state, registration);
-  return wait?.kind === "removal" ? null : wait;
-}
-
-function silenceAt(now: number, state: RegistryState, registration: Registration): Silence | null {
-  const wait = providerWait(state, registration);
+function presentSilence(state: RegistryState, registration: Registration, byChecks: boolean): Silence | null {
+  const wait = providerWait(state, registration, byChecks);
   const silence = wait && silenceBefore(wait, registration);
-  return silence !== null && silence.missedAt <= now ? silence : null;
+  return silence !== null && silence.missedAt <= state.now ? silence : null;
 }
 
 /** To be called before the sign of life moves a deadline. */
-export function noteSignOfLife(state: RegistryState, registration: Registration): void {
+export function noteSignOfLife(state: RegistryState, registration: Registration, byChecks = false): void {
   const { now } = state;
-  const { heardAt, pauseMs, suspicion, dueAt, instance } = registration;
-  const isUsual = suspicion === null && instance.held === null && now - heardAt <= pauseFactor * pauseMs;
-  const silence =
-    isUsual && now < dueAt ? null : (silenceAt(now, state, registration) ?? failedSilently(instance));
+  const { suspicion, dueAt, instance } = registration;
+  const hearing = hearingOf(registration, byChecks);
+  const { heardAt, pauseMs } = hearing;
+  const isUsual =
+    suspicion === null && instance.held === null && now < dueAt && now - heardAt <= pauseFactor * pauseMs;
+  const silence = isUsual
+    ? null
+    : (presentSilence(state, registration, byChecks) ?? failedSilently(instance, byChecks));
   if (silence !== null) {
-    registration.lastSilence = { ...silence, endedAt: now };
-    registration.heardSince = now;
+    hearing.lastSilence = { ...silence, endedAt: now };
+    hearing.heardSince = now;
   }
   // Several signs of life in one entry are one.
-  if (heardAt >= 0) registration.pauseMs = now - heardAt || pauseMs || 1;
-  registration.heardAt = now;
+  if (heardAt >= 0) hearing.pauseMs = now - heardAt || pauseMs || 1;
+  hearing.heardAt = now;
 }
 
 /** A silence that has made a check critical. */
-function failedSilently({ checks }: Instance): Silence | null {
+function failedSilently({ checks }: Instance, byChecks: boolean): Silence | null {
   const since = checks.find((check) => isFailing(check) && isOnlySilent(check))?.result.since;
-  return since === undefined
-    ? null
-    : { heardAt: since, missedAt: since, isClosed: false, member: null, endedAt: Infinity };
+  if (since === undefined || !byChecks) return null;
+  return {
+    heardAt: since,
+    missedAt: since,
+    isClosed: false,
+    isOfCheck: true,
+    member: null,
+    endedAt: Infinity,
+  };
 }
 
 /** A registration under a known id is a return, unless it has another address. */
@@ -89,48 +123,76 @@ export function noteRegistration(
   if (addressOf(declared) === addressOf(registration.instance.declared))
     return noteSignOfLife(state, registration);
   noteDeparture(state, registration);
-  Object.assign(registration, { heardAt: state.now, heardSince: state.now, pauseMs: 0, lastSilence: null });
+  const { now } = state;
+  Object.assign(registration, {
+    heardAt: now,
+    heardSince: now,
+    pauseMs: 0,
+    lastSilence: null,
+    checkHearing: null,
+  });
 }
 
 /** It stays evidence for those that fell silent with it. And some clients return under a new id. */
 export function noteDeparture(state: RegistryState, registration: Registration): void {
   const { departures, now } = state;
   const { instance } = registration;
-  const silence = silenceAt(now, state, registration);
+  const silence = presentSilence(state, registration, false);
   if (silence === null) return;
   for (const [place, old] of departures) {
-    if (departures.size < departuresMax && now - old.silence.endedAt < departureLastsMs) break;
+    if (departures.size < departuresMax && isRecent(old, now)) break;
     departures.delete(place);
   }
-  departures.delete(placeOf(instance));
-  departures.set(placeOf(instance), {
-    instance,
+  const departure = {
+    ...witnessOf(registration),
+    namespace: instance.namespace,
     silence: { ...silence, endedAt: now },
-    ...traitsOf(registration),
-  });
+  };
+  departures.delete(placeOf(instance));
+  departures.set(placeOf(instance), departure);
 }
 
-export function traitsOf(registration: Registration): Pick<Departure, "hasRenewed" | "isConnection"> {
+export function isRecent({ silence }: Departure, now: number): boolean {
+  return now < silence.endedAt + departureLastsMs;
+}
+
+export function witnessOf(registration: Registration): Witness {
   const { instance, connection, suspicion, heardSince, pauseMs } = registration;
-  const isOfConnection = instance.session?.startsWith(connectionSession) === true;
+  const isOfConnection = connection !== 0 || instance.session?.startsWith(connectionSession) === true;
   return {
+    ...placeOfWitness(instance),
+    speaksFor: spokenFor(instance),
     hasRenewed: heardSince < 0 || pauseMs > 0,
-    isConnection:
-      connection !== 0 ||
-      isOfConnection ||
-      suspicion?.cause === "presence" ||
-      suspicion?.cause === "disconnect",
+    isConnection: isOfConnection || suspicion?.cause === "presence" || suspicion?.cause === "disconnect",
   };
 }
 
+export function placeOfWitness(instance: Instance): Pick<Witness, "host" | "service"> {
+  return { host: instance.declared.host, service: isNode(instance) ? instance.id : instance.service };
+}
+
+/**
+ * The members renew a permanent instance, and an agent that was stopped is expected to be silent. One link renews the
+ * copies of many machines, and an election may name another host than the provider in its process.
+ */
+function spokenFor(instance: Instance): Witness["speaksFor"] {
+  const { metadata } = instance.declared;
+  if (isStoppedAgent(instance) || metadata.some(([key]) => key === permanentMark[0])) return "nothing";
+  return isCopy(metadata) || isElection(instance) ? "itself" : "machine";
+}
+
 /** Its own, or that of an earlier instance of its service at its address. */
-export function lastSilenceOf({ departures }: RegistryState, registration: Registration): Silence | null {
-  const { lastSilence, heardSince, instance } = registration;
+export function lastSilenceOf(
+  { departures }: RegistryState,
+  instance: Instance,
+  hearing: Hearing,
+): Silence | null {
+  const { lastSilence, heardSince } = hearing;
   if (lastSilence !== null || departures.size === 0) return lastSilence;
-  const earlier = departures.get(placeOf(instance))?.silence;
+  const earlier = departures.get(placeOf(instance));
   const isSuccessor =
-    earlier !== undefined && earlier.heardAt <= heardSince && heardSince < earlier.endedAt + departureLastsMs;
-  return isSuccessor ? { ...earlier, endedAt: heardSince } : null;
+    earlier !== undefined && earlier.silence.heardAt <= heardSince && isRecent(earlier, heardSince);
+  return isSuccessor ? { ...earlier.silence, endedAt: heardSince } : null;
 }
 
 function placeOf({ namespace, service, declared }: Instance): string {

@@ -83,8 +83,9 @@ export interface Hold {
 
 /** The mark of a held instance. It informs, and keeps nothing: an instance stays until an `expire` names it. */
 export interface Held extends Hold {
-  /** Turns a cluster time into the leader's wall clock. For people only. */
-  readonly wallOffsetMs: number;
+  /** `heardAt` and `until` by the leader's wall clock. For people only. */
+  readonly lastHeardAt: number;
+  readonly leavesAt: number;
   /** Its node is held, and it ends with that. */
   readonly isOfNode: boolean;
 }

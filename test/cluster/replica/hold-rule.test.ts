@@ -7,7 +7,7 @@ import type { Trouble } from "../../../src/state/registry/commands.ts";
 import { statusOf, type ServiceSettings } from "../../../src/state/registry/model.ts";
 import { bytes, put, transaction } from "../../state/keyspace/keys.ts";
 import { anEnvelope, Harness } from "../../state/machine/harness.ts";
-import { checked, report, ttlCheck } from "../../support/checks.ts";
+import { checked, report, tcpCheck, ttlCheck } from "../../support/checks.ts";
 import { aDeclaration, aKey, deregister, register } from "../../support/commands.ts";
 import { expireAt } from "../../support/expiry.ts";
 
@@ -249,6 +249,81 @@ test("a known id that registers at the address of a held instance takes it", () 
   shop.ok(register("pay1", { host: "cart1", ttlMs }, "pay"));
   shop.pass(0);
   expect(shop.ids("cart")).toEqual(["cart2"]);
+});
+
+test.for([
+  ["in a cut of the probes", true, 8],
+  ["by protection", false, 4],
+] as const)("instances that renew while their probes are silent are held %s", ([, isNoted, up]) => {
+  const shop = new Shop();
+  const all = pods("web", 8);
+  for (const pod of all) {
+    const command = checked(pod, [tcpCheck()], { hasLease: true });
+    shop.ok({ ...command, declared: { ...command.declared, host: pod, ttlMs } });
+    shop.ok(report(pod, "tcp", "passing"));
+    shop.living.add(pod);
+  }
+  shop.run(30);
+  const span = { since: shop.now, lastAt: shop.now, namespace: "default" };
+  if (isNoted) shop.ok({ kind: "noteTrouble", cause: "probes", member: "n1", span });
+  for (const pod of all) {
+    shop.ok({ ...report(pod, "tcp", "silent"), voters: ["n1"] });
+    shop.run(1);
+  }
+  shop.run(100);
+  expect(shop.registry.service("default", "web").instances.up).toBe(up);
+});
+
+test("a leader that has just started keeps the time to return that its predecessor gave", () => {
+  const shop = shopOf([...pods("cart", 4), "pay1"]);
+  shop.living.clear();
+  shop.run(102);
+  shop.start("cart1");
+  shop.run(3);
+  shop.restart();
+  shop.run(56);
+  expect(shop.ids("cart")).toHaveLength(4);
+  shop.run(1);
+  expect(shop.ids("cart")).toEqual(["cart1"]);
+});
+
+test("instances that get no calls are not the half that lets the silent ones go", () => {
+  const shop = shopOf([...pods("cart", 4), ...pods("pay", 2)]);
+  for (const pod of pods("cart", 2, 3))
+    shop.ok({ kind: "renewOne", ...aKey(pod, "cart"), incarnation: null, status: "starting" });
+  shop.silence(...pods("cart", 2), ...pods("pay", 2));
+  shop.run(30);
+  expect(shop.ids("cart")).toHaveLength(4);
+});
+
+test("a process that holds an election under another host name still dies alone", () => {
+  const shop = shopOf(["cart1", "pay1", "mail1"]);
+  const lead = (): unknown => shop.ok(register("leader", { host: "laptop", ttlMs }, "job:leader"));
+  lead();
+  lead();
+  shop.silence("cart1");
+  shop.run(10);
+  expect(shop.ids("cart")).toEqual([]);
+});
+
+test("a release fails all silent checks of an instance", () => {
+  const shop = new Shop();
+  shop.ok(checked("a", [ttlCheck("one", ttlMs), ttlCheck("two", ttlMs)]));
+  for (const check of ["one", "two"]) shop.ok(report("a", check, "passing"));
+  shop.trouble({ cause: "outage", member: null }, 0);
+  shop.run(11);
+  expect(shop.ok({ kind: "releaseHeld", namespace: "default", service: "web", ids: ["a"] }).released).toEqual(
+    ["a"],
+  );
+  expect(shop.registry.service("default", "web")).toMatchObject({ protected: false, instances: { down: 1 } });
+});
+
+test("after cluster time has stood still, a mark gets a later end, and keeps when its instance was heard", () => {
+  const shop = cutOff();
+  const { lastHeardAt, leavesAt, until } = shop.heldOf("cart1")!;
+  const wallMs = leavesAt - (until - shop.now) + 60_000;
+  shop.ok({ kind: "expire", decisions: look(shop.registry.expiry, shop.now, { wallMs }) }, { at: wallMs });
+  expect(shop.heldOf("cart1")).toMatchObject({ lastHeardAt, leavesAt: leavesAt + 60_000 });
 });
 
 test("after an outage, a lock passes on within twice its TTL", () => {

@@ -3,13 +3,10 @@
  * were heard meanwhile? One census serves one look at the deadlines. All times are cluster times.
  */
 
-import { isCopy } from "../../../base/lib/link-marks.ts";
 import { joinNames } from "../../../base/lib/names.ts";
-import { permanentMark } from "../../../base/lib/reserved.ts";
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
-import { isStoppedAgent } from "../../../state/registry/agents.ts";
-import type { Departure, Silence } from "../../../state/registry/data/holds.ts";
-import { isNode, type Instance } from "../../../state/registry/model.ts";
+import type { Departure, Silence, Witness } from "../../../state/registry/data/holds.ts";
+import { ownHold, statusOf, type Instance } from "../../../state/registry/model.ts";
 import type { LostTime } from "./lost-time.ts";
 
 /** A share among this many providers is within 5 points of the namespace's. */
@@ -32,13 +29,15 @@ export interface ServiceCount {
   readonly firstHeardAt: number;
 }
 
+type Place = Pick<Witness, "host" | "service">;
+
 /** The machines of some providers. */
 export class Machines {
   readonly silent = new Set<string>();
   /** Those of `silent` that are back. */
   readonly returned = new Set<string>();
   readonly unbroken = new Set<string>();
-  /** The services of `silent` and of `unbroken`. Each agent counts as one. */
+  /** The services of `silent` and of `unbroken`. */
   readonly #silentServices = new Set<string>();
   readonly #unbrokenServices = new Set<string>();
 
@@ -55,20 +54,16 @@ export class Machines {
     return this.haveFallenSilent && this.returned.size >= Math.max(2, returnedShare * this.silent.size);
   }
 
-  addSilent(instance: Instance, isBack = false): void {
-    this.silent.add(instance.declared.host);
-    this.#silentServices.add(serviceOf(instance));
-    if (isBack) this.returned.add(instance.declared.host);
+  addSilent({ host, service }: Place, isBack = false): void {
+    this.silent.add(host);
+    this.#silentServices.add(service);
+    if (isBack) this.returned.add(host);
   }
 
-  addUnbroken(instance: Instance): void {
-    this.unbroken.add(instance.declared.host);
-    this.#unbrokenServices.add(serviceOf(instance));
+  addUnbroken({ host, service }: Place): void {
+    this.unbroken.add(host);
+    this.#unbrokenServices.add(service);
   }
-}
-
-function serviceOf(instance: Instance): string {
-  return isNode(instance) ? instance.id : instance.service;
 }
 
 export interface NamespaceCount {
@@ -79,8 +74,6 @@ export interface NamespaceCount {
   readonly firstHeardAt: number;
 }
 
-type Peer = Omit<Departure, "silence">;
-
 export class Census {
   /** How many providers were looked at. */
   work = 0;
@@ -88,10 +81,10 @@ export class Census {
   readonly #lost: LostTime;
   readonly #now: number;
   readonly #peers = new Map<string, readonly Provider[]>();
-  readonly #departures = new Map<string, readonly Departure[]>();
   readonly #returns = new Map<string, number>();
   readonly #services = new Map<string, ServiceCount>();
   readonly #namespaces = new Map<string, NamespaceCount>();
+  #departures: ReadonlyMap<string, readonly Departure[]> | null = null;
 
   constructor(view: ExpiryView, lost: LostTime, now: number) {
     this.#view = view;
@@ -100,15 +93,21 @@ export class Census {
   }
 
   ofService(instance: Instance, silence: Silence): ServiceCount {
-    const name = joinNames(instance.namespace, instance.service);
-    return once(this.#services, `${name} ${keyOf(silence)}`, () => {
+    const name = `${joinNames(instance.namespace, instance.service)} ${silence.isOfCheck}`;
+    // A member that has just started does not know since when a peer is back. The mark has the earlier leader's answer.
+    const unknownSince = ownHold(instance) === null ? silence.heardAt : this.#now;
+    return once(this.#services, `${name} ${keyOf(silence)} ${unknownSince === this.#now}`, () => {
       const count = { interrupted: 0, unbroken: 0, firstHeardAt: Infinity };
-      for (const peer of this.#peersOf(name, () => this.#view.siblings(instance).filter(speaksForItself))) {
+      const siblings = (): Provider[] =>
+        this.#view.siblings(instance, silence.isOfCheck).filter(({ speaksFor }) => speaksFor !== "nothing");
+      for (const peer of this.#peersOf(name, siblings)) {
         const own = this.#silenceOf(peer, silence);
         const isHeard = this.#isHeard(peer, own, silence);
         if (own !== null) count.interrupted += 1;
-        else if (isHeard) count.unbroken += 1;
-        if (isHeard) count.firstHeardAt = Math.min(count.firstHeardAt, heardSince(peer, silence));
+        // An instance that gets no calls cannot stand in for a silent one.
+        else if (isHeard && statusOf(peer.instance) === "up") count.unbroken += 1;
+        const since = peer.heardSince < 0 ? unknownSince : heardSince(peer, silence);
+        if (isHeard) count.firstHeardAt = Math.min(count.firstHeardAt, since);
       }
       return count;
     });
@@ -116,30 +115,29 @@ export class Census {
 
   ofNamespace(namespace: string, silence: Silence): NamespaceCount {
     return once(this.#namespaces, `${namespace} ${keyOf(silence)}`, () => {
-      const peers = this.#sampleOf(namespace).map((peer) => [peer, this.#silenceOf(peer, silence)] as const);
+      const peers = this.#sampleOf(namespace, silence.isOfCheck).map(
+        (peer) => [peer, this.#silenceOf(peer, silence)] as const,
+      );
       const firstHeardAt = peers.reduce(
         (first, [peer, own]) =>
           this.#isHeard(peer, own, silence) ? Math.min(first, heardSince(peer, silence)) : first,
         Infinity,
       );
       const [all, connected] = [new Machines(), new Machines()];
-      const groupsOf = ({ isConnection }: Peer): Machines[] => (isConnection ? [all, connected] : [all]);
-      const addSilent = (peer: Peer, own: Silence, isBack: boolean): void => {
+      const groupsOf = ({ isConnection }: Witness): Machines[] => (isConnection ? [all, connected] : [all]);
+      const addSilent = (peer: Witness, own: Silence, isBack: boolean): void => {
         if (!(peer.hasRenewed || peer.isConnection) || this.#lost.failureBehind(own) !== undefined) return;
-        for (const machines of groupsOf(peer)) machines.addSilent(peer.instance, isBack);
+        for (const machines of groupsOf(peer)) machines.addSilent(peer, isBack);
       };
       for (const [peer, own] of peers) {
         if (own !== null && (areTogether(own, silence) || firstHeardAt === Infinity))
           addSilent(peer, own, own.endedAt <= this.#now);
         // A provider that has registered since says nothing about that time.
         else if (own === null && wasHeard(peer, silence) && peer.heardSince <= silence.missedAt)
-          for (const machines of groupsOf(peer)) machines.addUnbroken(peer.instance);
+          for (const machines of groupsOf(peer)) machines.addUnbroken(peer);
       }
-      for (const gone of once(this.#departures, namespace, () =>
-        this.#view.departures(namespace, sampleSize),
-      ))
-        if (areTogether(gone.silence, silence) && speaksForItsMachine(gone))
-          addSilent(gone, gone.silence, false);
+      for (const gone of this.#departedFrom(namespace))
+        if (areTogether(gone.silence, silence)) addSilent(gone, gone.silence, false);
       return { all, connected, firstHeardAt };
     });
   }
@@ -148,17 +146,25 @@ export class Census {
   lastReturnFrom(member: string, namespace: string): number {
     return once(this.#returns, `${namespace} ${member}`, () =>
       Math.max(
-        ...this.#sampleOf(namespace).map(({ isConnection, lastSilence }) =>
+        ...this.#sampleOf(namespace, false).map(({ isConnection, lastSilence }) =>
           isConnection && lastSilence?.member === member ? lastSilence.endedAt : -Infinity,
         ),
       ),
     );
   }
 
-  #sampleOf(namespace: string): readonly Provider[] {
-    return this.#peersOf(namespace, () =>
-      this.#view.sample(namespace, sampleSize).filter(speaksForItsMachine),
+  #sampleOf(namespace: string, byChecks: boolean): readonly Provider[] {
+    return this.#peersOf(`${namespace} ${byChecks}`, () =>
+      this.#view.sample(namespace, sampleSize, byChecks).filter(({ speaksFor }) => speaksFor === "machine"),
     );
+  }
+
+  /** They are thinned out like the sample. */
+  #departedFrom(namespace: string): readonly Departure[] {
+    const all = (this.#departures ??= this.#view.departures(this.#now)).get(namespace) ?? [];
+    const step = Math.ceil(Math.max(1, this.#view.instancesIn(namespace) / sampleSize));
+    this.work += all.length;
+    return all.filter(({ speaksFor }, i) => speaksFor === "machine" && i % step === 0);
   }
 
   /** `own`: the peer's silence. */
@@ -200,19 +206,9 @@ function areTogether(left: Silence, right: Silence): boolean {
   return left.heardAt <= right.missedAt + togetherMs && right.heardAt <= left.missedAt + togetherMs;
 }
 
-/** The members renew a permanent instance, and an agent that was stopped is expected to be silent. */
-function speaksForItself({ instance }: Peer): boolean {
-  return !isStoppedAgent(instance) && !instance.declared.metadata.some(([key]) => key === permanentMark[0]);
-}
-
-/** One link renews the copies of many machines. */
-function speaksForItsMachine(peer: Peer): boolean {
-  return speaksForItself(peer) && !isCopy(peer.instance.declared.metadata);
-}
-
 /** Providers that fell silent within the same second share a count. */
-function keyOf({ heardAt, missedAt, isClosed }: Silence): string {
-  return `${Math.floor(heardAt / 1_000)} ${Math.floor(missedAt / 1_000)} ${isClosed}`;
+function keyOf({ heardAt, missedAt, isClosed, isOfCheck }: Silence): string {
+  return `${Math.floor(heardAt / 1_000)} ${Math.floor(missedAt / 1_000)} ${isClosed} ${isOfCheck}`;
 }
 
 export function once<Value>(known: Map<string, Value>, key: string, find: () => Value): Value {

@@ -113,7 +113,12 @@ export class Expiry {
     if (nowMs < this.#nextLookMs || ((registry.nextDeadline() ?? Infinity) > now && !expiry.hasMarks))
       return null;
     const troubles = this.#unnoted.reduce(withSpan, expiry.troubles);
-    const found = look(expiry, now, { troubles, breaks: this.#breaks, number: this.#looks++ });
+    const found = look(expiry, now, {
+      troubles,
+      breaks: this.#breaks,
+      wallMs: this.#options.ports.clock.wallMs(),
+      number: this.#looks++,
+    });
     const leastMs = found.keepsAny || found.ends.length === 0 ? pause.msMin : 0;
     this.#nextLookMs = nowMs + Math.min(Math.max(leastMs, found.work / pause.workPerMs), pause.msMax);
     return found;
@@ -124,7 +129,9 @@ export class Expiry {
     const { registry } = this.#applier;
     if (!this.#mayHold) return (registry.nextDeadline() ?? Infinity) <= now ? { kind: "expire" } : null;
     const found = this.#look(now, nowMs);
-    if (found === null || found.isAwaiting) return null;
+    if (found === null) return null;
+    // Such an entry acts on all deadlines, so the others wait for the breaks too, but not for ever.
+    if (found.isAwaiting && found.ends.every(({ dueAt }) => now - dueAt < pause.msMax)) return null;
     for (const cause of new Set(found.holds.map((hold) => hold.cause)))
       if (cause === "silence" || cause === "connections" || cause === "probes")
         this.#unnoted = withSpan(this.#unnoted, {

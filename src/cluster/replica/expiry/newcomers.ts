@@ -2,6 +2,7 @@
 
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
 import type { Silence } from "../../../state/registry/data/holds.ts";
+import type { Instance } from "../../../state/registry/model.ts";
 import { addressOf } from "../../../state/registry/silence.ts";
 
 export class Newcomers {
@@ -13,18 +14,25 @@ export class Newcomers {
       (first, { silence }) => Math.min(first, silence?.heardAt ?? first),
       Infinity,
     );
-    const hosts = new Set(overdue.map(({ instance }) => instance.declared.host));
+    const hosts = new Set(
+      overdue.flatMap(({ instance }) => view.withThoseOnIt(instance)).map(({ declared }) => declared.host),
+    );
     this.#view = view;
     this.#byAddress = Map.groupBy(view.registeredSince(since, hosts), ({ instance }) =>
       addressOf(instance.declared),
     );
   }
 
+  /** A node is lost if any of its services is. */
+  haveTakenAddressOf({ instance }: Provider, silence: Silence): boolean {
+    return this.#view.withThoseOnIt(instance).some((one) => this.#haveTaken(one, silence));
+  }
+
   /**
    * A process that returns under new ids replaces only its instances of the same service. So its other services on that
    * port stay until they return too.
    */
-  haveTakenAddressOf({ instance }: Provider, silence: Silence): boolean {
+  #haveTaken(instance: Instance, silence: Silence): boolean {
     if (instance.declared.port === 0) return false;
     const address = addressOf(instance.declared);
     return (this.#byAddress.get(address) ?? []).some((other) => {
@@ -34,7 +42,7 @@ export class Newcomers {
       if (namespace === instance.namespace && service === instance.service) return true;
       const wasThere = (one: Provider): boolean =>
         one.instance.incarnation < incarnation && addressOf(one.instance.declared) === address;
-      return other.lastSilence === null && !this.#view.siblings(other.instance).some(wasThere);
+      return other.lastSilence === null && !this.#view.siblings(other.instance, false).some(wasThere);
     });
   }
 }

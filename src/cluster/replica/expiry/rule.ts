@@ -7,7 +7,13 @@ import { isStoppedAgent } from "../../../state/registry/agents.ts";
 import { mostDown } from "../../../state/registry/data/expiry-window.ts";
 import type { Silence, TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
 import { hasCriticalCheck } from "../../../state/registry/data/service.ts";
-import { defaultServiceSettings, ownHold, type Hold, type Instance } from "../../../state/registry/model.ts";
+import {
+  defaultServiceSettings,
+  ownHold,
+  type Held,
+  type Hold,
+  type Instance,
+} from "../../../state/registry/model.ts";
 import { Census, once, type ServiceCount } from "./census.ts";
 import { LostTime, type Delay } from "./lost-time.ts";
 import { Newcomers } from "./newcomers.ts";
@@ -23,6 +29,8 @@ const reconnectMs = 10_000;
 
 /** A shorter hold, or a smaller change of one, is not worth an event for all subscribers. */
 const markedMsMin = 2_000;
+
+const clockSkewMsMax = 10_000;
 
 export interface Look extends Decisions {
   /** Every hold of this look, whether it needs a new mark or not. */
@@ -40,6 +48,7 @@ interface Extras {
   /** They may be newer than those of the state. */
   readonly troubles?: readonly TroubleSpan[];
   readonly breaks?: RecentBreaks;
+  readonly wallMs?: number;
   /** Counts the looks. If very many deadlines have passed, each look judges another part. */
   readonly number?: number;
 }
@@ -69,6 +78,7 @@ class Rule {
   readonly #now: number;
   readonly #troubles: readonly TroubleSpan[];
   readonly #breaks: RecentBreaks | undefined;
+  readonly #wallMs: number | undefined;
   readonly #lost: LostTime;
   readonly #census: Census;
   readonly #overdue: readonly Overdue[];
@@ -80,11 +90,12 @@ class Rule {
   #keysHeardAt: number | null = null;
   #namespacesWithMarks: ReadonlySet<string> | null = null;
 
-  constructor(view: ExpiryView, now: number, { troubles = view.troubles, breaks, number }: Extras) {
+  constructor(view: ExpiryView, now: number, { troubles = view.troubles, breaks, wallMs, number }: Extras) {
     this.#view = view;
     this.#now = now;
     this.#troubles = view.mayHold ? troubles : [];
     this.#breaks = breaks;
+    this.#wallMs = wallMs;
     this.#lost = new LostTime(this.#troubles, now);
     this.#census = new Census(view, this.#lost, now);
     this.#overdue = view.overdue(now, number);
@@ -286,11 +297,19 @@ class Rule {
       // Such a hold would need a new mark at every look.
       const latest = provider.dueAt + longestMs;
       const shown = isGrowing ? { ...hold, until: latest, locksUntil: latest } : hold;
-      const isNews = marked === null ? hold.until - this.#now >= markedMsMin : differ(marked, shown);
+      const isNews =
+        marked === null
+          ? hold.until - this.#now >= markedMsMin
+          : differ(marked, shown) || this.#isShownTooEarly(marked);
       const isDue = isNews || (marked === null && hold.cause === "protection");
       if (isDue) marks.push({ incarnation: instance.incarnation, dueAt: provider.dueAt, hold: shown });
     }
     return marks;
+  }
+
+  /** Cluster time stands still during an outage. */
+  #isShownTooEarly({ until, leavesAt }: Held): boolean {
+    return this.#wallMs !== undefined && this.#wallMs + until - this.#now - leavesAt > clockSkewMsMax;
   }
 }
 

@@ -18,7 +18,6 @@ import { heldAmong } from "../../../api/diagnosis/held.ts";
 import type { TrafficSplit, TrafficSplitJson } from "../../../base/lib/traffic-split.ts";
 import {
   effective,
-  type Held,
   type Instance,
   type Override,
   type ServiceSettings,
@@ -65,7 +64,7 @@ export function instanceJson(instance: Instance): InstanceJson {
 
 export function heldJson({ held }: Instance): HeldJson | undefined {
   if (held === null) return undefined;
-  const { cause, lastHeardAt, leavesAt } = byWallClock(held);
+  const { cause, lastHeardAt, leavesAt } = held;
   return {
     cause,
     member: held.member ?? undefined,
@@ -73,10 +72,6 @@ export function heldJson({ held }: Instance): HeldJson | undefined {
     leavesAt: rfc3339(leavesAt),
     withNode: held.isOfNode ? true : undefined,
   };
-}
-
-function byWallClock({ cause, heardAt, until, wallOffsetMs }: Held) {
-  return { cause, lastHeardAt: heardAt + wallOffsetMs, leavesAt: until + wallOffsetMs };
 }
 
 /** The fields that an override sets, with their values in `source`. */
@@ -138,7 +133,7 @@ export function historyJson(event: HistoryEvent): HistoryEventJson {
 
 export function serviceJson({ lastInstance, ...summary }: ServiceSummary, view: RegistryView): ServiceJson {
   const instances = summary.protected ? view.instances(summary.namespace, summary.name) : [];
-  const held = heldAmong(instances.flatMap((one) => (one.held === null ? [] : byWallClock(one.held))));
+  const held = heldAmong(instances.flatMap((one) => one.held ?? []));
   return {
     ...summary,
     held: held && { ...held, lastHeardAt: rfc3339(held.lastHeardAt), leavesAt: rfc3339(held.leavesAt) },

@@ -90,7 +90,7 @@ export function applyNodeStatus(context: Context, node: string): void {
   const reasonFor = (instance: Instance): string | undefined => inheritedFrom(record, instance)?.reason;
   const hasOtherStatus = (instance: Instance): boolean => instance.inherited?.reason !== reasonFor(instance);
   const hasOtherHold = (instance: Instance): boolean =>
-    ownHold(instance) === null && instance.held?.until !== heldWith(record, instance)?.until;
+    ownHold(instance) === null && instance.held?.leavesAt !== heldWith(record, instance)?.leavesAt;
   const outdated = byNode
     .on(node)
     .filter(({ instance }) => hasOtherStatus(instance) || hasOtherHold(instance));

@@ -73,7 +73,7 @@ function noteResponse(place: Place, status: CheckStatus, output: string, voters:
   const { member } = place.context.envelope;
   const { definition, result } = checkAt(place);
   const { commandVersion } = place.context.state.counters;
-  if (definition.kind !== "external") noteSignOfLife(place.context.state, place.registration);
+  if (definition.kind !== "external") noteSignOfLife(place.context.state, place.registration, true);
   // After a confirmed failure to connect, one success shows that the target is back.
   const isBack = isInForce("allVotersConfirm", { commandVersion })
     ? status !== "critical" && isConfirmed(result.silentFor, { voters, commandVersion })

@@ -25,7 +25,11 @@ export function applyNoteTrouble(
 export function markHeld(context: Context, registration: Registration, hold: Hold | null): void {
   const { state, envelope } = context;
   if (hold !== null) {
-    const held = { ...hold, wallOffsetMs: envelope.at - state.now, isOfNode: false };
+    const byWallClock = (time: number): number => envelope.at + time - state.now;
+    // Cluster time may have stood still since an earlier mark.
+    const before = ownHold(registration.instance);
+    const lastHeardAt = before?.heardAt === hold.heardAt ? before.lastHeardAt : byWallClock(hold.heardAt);
+    const held = { ...hold, lastHeardAt, leavesAt: byWallClock(hold.until), isOfNode: false };
     changeInstance(context, registration, { held }, heldNote(held, state.now));
   } else if (ownHold(registration.instance) !== null)
     changeInstance(context, registration, { held: null }, { type: "recovered", reason: "no longer held" });

@@ -4,7 +4,6 @@ import { holdCauses } from "../../../base/lib/hold-causes.ts";
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import { Recorded } from "../../common/records.ts";
 import type { Span, Trouble } from "../commands.ts";
-import type { Instance } from "../model.ts";
 
 /** Part of the state machine: changing one takes a rule. */
 const troubleLimits = { keptMs: 600_000, spans: 1_024 } as const;
@@ -40,18 +39,41 @@ export interface Silence {
   readonly missedAt: number;
   /** Its connection was closed, so both times are the same. */
   readonly isClosed: boolean;
+  /** The silence of a check, whatever the lease does. */
+  readonly isOfCheck: boolean;
   /** The member that heard it last. */
   readonly member: string | null;
   /** Infinity while it lasts. */
   readonly endedAt: number;
 }
 
-/** A provider that was silent when it left. Its silence ends at that time. */
-export interface Departure {
-  readonly instance: Instance;
-  readonly silence: Silence;
+/** What a member remembers of one kind of sign of life. -1 is unknown. */
+export interface Hearing {
+  heardAt: number;
+  /** The time between the last two signs. */
+  pauseMs: number;
+  /** The registration, or the end of `lastSilence`. */
+  heardSince: number;
+  lastSilence: Silence | null;
+}
+
+/** What a provider is worth as evidence for others. */
+export interface Witness {
+  readonly host: string;
+  /** Each agent counts as a service of its own. */
+  readonly service: string;
+  /** Of what its silence tells. */
+  readonly speaksFor: "nothing" | "itself" | "machine";
+  /** False if its registration is the only sign of life that it ever gave. */
   readonly hasRenewed: boolean;
+  /** Whether it lives by a connection, whose end a member reports. */
   readonly isConnection: boolean;
+}
+
+/** A provider that was silent when it left. Its silence ends at that time. It keeps no instance, which may be large. */
+export interface Departure extends Witness {
+  readonly namespace: string;
+  readonly silence: Silence;
 }
 
 export interface HoldInEffect extends Omit<TroubleSpan, "lastAt"> {

@@ -5,7 +5,7 @@
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import { instanceFields, readInstance } from "../codec.ts";
-import type { Silence } from "./holds.ts";
+import type { Hearing, Silence } from "./holds.ts";
 import type { Instance, InstanceKey } from "../model.ts";
 import { Recorded } from "../../common/records.ts";
 import type { ServiceChange } from "./service-change.ts";
@@ -32,7 +32,7 @@ export const replacedByTwin = 0;
 
 const noDeadlines: readonly number[] = [];
 
-export class Registration extends Recorded {
+export class Registration extends Recorded implements Hearing {
   /** Never changed but replaced at every visible change, so that responses and events may keep the old one. */
   instance: Instance;
   /**
@@ -63,11 +63,12 @@ export class Registration extends Recorded {
    * no hash, because no command may depend on it. After a restart it is unknown until the next renewal.
    */
   loadPercent: number | null = null;
-  /** These four are in no record either. `hearing.ts` explains them. */
+  /** These five are in no record either. `hearing.ts` explains them. */
   heardAt = -1;
   heardSince = -1;
   pauseMs = 0;
   lastSilence: Silence | null = null;
+  checkHearing: Hearing | null = null;
 
   constructor(instance: Instance, slot: number, holdsChange: boolean) {
     super();
