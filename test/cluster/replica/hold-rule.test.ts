@@ -326,6 +326,34 @@ test("after cluster time has stood still, a mark gets a later end, and keeps whe
   expect(shop.heldOf("cart1")).toMatchObject({ lastHeardAt, leavesAt: leavesAt + 60_000 });
 });
 
+test("in a blue-green switch, the last TTL check fails on time although no new one has reported since it was missed", () => {
+  const shop = new Shop();
+  const [blue, green] = [
+    ["cart1", ...pods("pay", 3)],
+    ["cart2", ...pods("pay", 3, 4)],
+  ] as const;
+  const beat = (second: number, all: readonly string[]): void => {
+    shop.pass(second * 1_000 - shop.now);
+    for (const pod of all) {
+      const [{ reports }, key] = [report(pod, "ttl", "passing"), aKey(pod, serviceOf(pod))];
+      shop.ok({ kind: "reportChecks", reports: [{ ...reports[0]!, ...key }], voters: [] });
+    }
+  };
+  for (const pod of [...blue, ...green])
+    shop.ok({
+      ...checked(pod, [ttlCheck("ttl", 30_000)]),
+      service: serviceOf(pod),
+      declared: aDeclaration({ host: pod }),
+    });
+  beat(1, [...blue, ...green]);
+  beat(10, [...pods("pay", 3), ...green]);
+  beat(20, ["cart1"]);
+  beat(30, green);
+  beat(40, green);
+  shop.pass(10_000);
+  expect(statusOf(shop.find(aKey("cart1", "cart")))).toBe("down");
+});
+
 test("after an outage, a lock passes on within twice its TTL", () => {
   const shop = new Shop();
   shop.ok({ kind: "grantLease", id: "l", ttlMs, atEnd: "delete", data: bytes("") });

@@ -72,6 +72,8 @@ export interface NamespaceCount {
   readonly connected: Machines;
   /** Since when any of the namespace has been heard; Infinity if none has. */
   readonly firstHeardAt: number;
+  /** When half of the silent had been missed. A fault that they share had begun by then. Infinity for none. */
+  readonly missedAt: number;
 }
 
 export class Census {
@@ -124,10 +126,12 @@ export class Census {
         Infinity,
       );
       const [all, connected] = [new Machines(), new Machines()];
+      const missed: number[] = [];
       const groupsOf = ({ isConnection }: Witness): Machines[] => (isConnection ? [all, connected] : [all]);
       const addSilent = (peer: Witness, own: Silence, isBack: boolean): void => {
         if (!(peer.hasRenewed || peer.isConnection) || this.#lost.failureBehind(own) !== undefined) return;
         for (const machines of groupsOf(peer)) machines.addSilent(peer, isBack);
+        if (areTogether(own, silence)) missed.push(own.missedAt);
       };
       for (const [peer, own] of peers) {
         if (own !== null && (areTogether(own, silence) || firstHeardAt === Infinity))
@@ -138,7 +142,8 @@ export class Census {
       }
       for (const gone of this.#departedFrom(namespace))
         if (areTogether(gone.silence, silence)) addSilent(gone, gone.silence, false);
-      return { all, connected, firstHeardAt };
+      const missedAt = missed.sort((left, right) => left - right)[missed.length >> 1] ?? Infinity;
+      return { all, connected, firstHeardAt, missedAt };
     });
   }
 

@@ -272,11 +272,14 @@ class Rule {
     return until(isOwnTime ? wait.dueAt + settings.protectionHoldMs : returnsBy(one, count));
   }
 
-  /** A probe finds a silence late. The voters' notes show when it had begun. */
+  /** A sibling counts as heard once the silence had begun. Other providers, or the voters' notes, may show that earlier. */
   #countOf(one: Case): ServiceCount {
     const { provider, wait, silence } = one;
-    const notes = wait.kind === "probe" ? this.#notesOfProbes(one) : [];
-    const missedAt = Math.min(silence.missedAt, ...notes.map(({ since }) => since));
+    const shown =
+      wait.kind === "probe"
+        ? this.#notesOfProbes(one).map(({ since }) => since)
+        : [this.#census.ofNamespace(provider.instance.namespace, silence).missedAt];
+    const missedAt = Math.max(silence.heardAt, Math.min(silence.missedAt, ...shown));
     return this.#census.ofService(provider.instance, { ...silence, missedAt });
   }
 
