@@ -154,8 +154,10 @@ export class Leases {
       this.#allHeldAt = stamp;
       return;
     }
-    // If a hold keeps the first deadline, all that is known is that something had to go by `latest`.
-    const dueAt = isAnythingExpiring(registry, stamp, first) ? first : latest;
+    // A hold may have ended since `latest`, with no entry in between.
+    if (!isAnythingExpiring(registry, latest)) return;
+    // If a hold has kept the first deadline, all that is known is that something had to go by `latest`.
+    const dueAt = isAnythingExpiring(registry, first) ? first : latest;
     const deadline = Math.max(dueAt, this.#allHeldAt);
     const knownAt = Math.max(deadline, this.#stampedUnknowing, this.#knownAt(deadline, by.appliedIndex));
     if (knownAt + this.#clocks.lateMaxMs < stamp)

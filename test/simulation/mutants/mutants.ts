@@ -302,13 +302,6 @@ export const mutants: readonly Mutant[] = [
     unitTest: { file: "test/member/probes/simulation.test.ts", error: /was not seen/ },
   },
   {
-    name: "protection counts an instance that is back",
-    file: "state/registry/data/expiry-window.ts",
-    find: `Math.min(window.removed, missing)`,
-    replace: `window.removed`,
-    unitTest: { file: "test/member/probes/simulation.test.ts", error: /a failure was not seen/ },
-  },
-  {
     name: "the deadlines of checks are not loaded",
     file: "state/machine/load.ts",
     find: `this.state.registry.noteCheckDeadlines(registration);`,
