@@ -16,8 +16,8 @@ export const holdCauses = [
 
 export type HoldCause = (typeof holdCauses)[number];
 
-/** The other causes are the cluster's own trouble. */
-export function isOfNamespace(cause: HoldCause): boolean {
+/** The other causes are the cluster's own trouble, and the protection of one service. */
+export function isOfNamespace(cause: HeldCause): cause is "silence" | "connections" | "probes" {
   return cause === "silence" || cause === "connections" || cause === "probes";
 }
 

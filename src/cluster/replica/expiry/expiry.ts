@@ -6,6 +6,7 @@
  * removes nothing that was renewed.
  */
 
+import { isOfNamespace } from "../../../base/lib/hold-causes.ts";
 import { isInForce } from "../../../state/common/versions.ts";
 import type { Command, End, Mark } from "../../../state/machine/commands.ts";
 import { isSameTrouble, withSpan, type TroubleSpan } from "../../../state/registry/data/holds.ts";
@@ -133,7 +134,7 @@ export class Expiry {
     // Such an entry acts on all deadlines, so the others wait for the breaks too, but not for ever.
     if (found.isAwaiting && found.ends.every(({ dueAt }) => now - dueAt < pause.msMax)) return null;
     for (const cause of new Set(found.holds.map((hold) => hold.cause)))
-      if (cause === "silence" || cause === "connections" || cause === "probes")
+      if (isOfNamespace(cause))
         this.#unnoted = withSpan(this.#unnoted, {
           cause,
           member: null,

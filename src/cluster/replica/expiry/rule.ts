@@ -1,5 +1,6 @@
 /** The rule for holds: decides for each deadline that has passed whether it ends now. `README.md` gives the reasons. */
 
+import { isOfNamespace } from "../../../base/lib/hold-causes.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import type { Decisions, End, Mark } from "../../../state/machine/commands.ts";
 import type { ExpiryView, Overdue, Provider, ServiceFacts } from "../../../state/machine/expiry-view.ts";
@@ -337,7 +338,7 @@ function notLaterThan(mark: Hold | null, field: "until" | "locksUntil", end: num
 
 function isHeldWithNamespace(instance: Instance): boolean {
   const cause = ownHold(instance)?.cause;
-  return cause === "silence" || cause === "connections" || cause === "probes";
+  return cause !== undefined && isOfNamespace(cause);
 }
 
 /** The end of a Nacos connection is a deregistration, and an instance that is down already serves nobody. */
