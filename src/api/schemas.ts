@@ -333,7 +333,10 @@ const historyEvent = z.strictObject({
   id: z.string().optional(),
   incarnation: z.int().optional(),
   reason: z.string().optional(),
-  by: z.string().optional().describe("The name of the token. For a login: `PERSON as TOKEN`."),
+  by: z
+    .string()
+    .optional()
+    .describe("The name of the token. For a login: `PERSON as TOKEN`, with the person's name and id."),
   member: memberId.optional(),
   lastRenewal: time.optional().describe("For an expired or suspect instance: when it was last heard."),
 });

@@ -2,7 +2,6 @@
 
 import { useState } from "preact/hooks";
 import { anonymousName } from "../base/lib/anonymous.ts";
-import { authorInWords } from "../base/lib/person.ts";
 import { token } from "./api.ts";
 import type { App } from "./app.ts";
 import { FormDialog, useRequests } from "./form-dialog.tsx";
@@ -42,7 +41,7 @@ function SignedIn({ app }: { readonly app: App }) {
   const choices = loginChoices();
   return (
     <div class="account">
-      <span>{authorInWords(name, login?.person)}</span>
+      <span>{login === undefined ? name : `${login.person.name} as ${name}`}</span>
       {choices !== null && choices.tokens.length > 1 && (
         <button class="link" onClick={() => setChoosing(true)}>
           Change token

@@ -106,13 +106,13 @@ test("a person signs in at three members, drains an instance, and is named in it
   await click(page, "Drain");
   await expectShown(page.getByText(/^Done after/));
   await click(page, "Close");
-  await expectShown(page.getByRole("listitem").getByText("by ada@example.com as shop"));
+  await expectShown(page.getByRole("listitem").getByText("by ada@example.com (corp:ada) as shop"));
 
   await page.getByRole("link", { name: "Audit" }).click();
   await page.getByLabel("Kind").selectOption("instances");
   await page.getByLabel("Search the audit trail").fill("by:ada@example.com");
   await expectShown(
-    page.getByRole("row", { name: /instance\.drain .*web\/a1 ada@example\.com as shop corp:ada/ }),
+    page.getByRole("row", { name: /instance\.drain .*web\/a1 ada@example\.com \(corp:ada\) as shop/ }),
   );
   await checkLayout(page, "audit-person", "instance.drain");
   await expectAccessible(page);

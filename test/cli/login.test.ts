@@ -36,7 +36,7 @@ test("a job logs in with a file, later commands use the login, and logout ends i
   ).toBe(0);
   expect((await rollcall("drain", "shop-web/a", ...at)).status).toBe(0);
   const trail = await rollcall("audit", "--by", "ada@example.com", "--token", "admin", ...at);
-  expect(trail.printed).toMatch(/instance.drain\t.*shop-web\/a\tada@example.com as shop\t/);
+  expect(trail.printed).toMatch(/instance.drain\t.*shop-web\/a\tada@example.com \(corp:ada\) as shop\t/);
 
   expect(await rollcall("logout", ...at)).toMatchObject({ status: 0, printed: "The login has ended.\n" });
   expect(await world.works(secret)).toBe(false);

@@ -7,9 +7,14 @@ export interface Person {
   readonly name: string;
 }
 
-/** The author of a change, for histories. The words are part of the state. */
-export function authorInWords(token: string | null, person: Pick<Person, "name"> | undefined): string | null {
-  return person === undefined ? token : `${person.name} as ${token}`;
+/** Never the name alone: at many issuers people choose their own, and only the subject is unique (OpenID Connect Core, 5.7). */
+export function personInWords({ id, name }: Person): string {
+  return name === id ? id : `${name} (${id})`;
+}
+
+/** The author of a change, for histories and the audit trail. The words are part of the state. */
+export function authorInWords(token: string | null, person: Person | undefined): string | null {
+  return person === undefined ? token : `${personInWords(person)} as ${token}`;
 }
 
 /** Begins the secret of every login. It tells a member that an unknown secret is a login that has ended. */

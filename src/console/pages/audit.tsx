@@ -73,10 +73,7 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
                   {subject}
                   <div class="quiet">{detailInWords({ action, ...rest })}</div>
                 </td>
-                <td class="who">
-                  {authorInWords(by, person)}
-                  {person !== undefined && person.id !== person.name && <div class="quiet">{person.id}</div>}
-                </td>
+                <td class="who">{authorInWords(by, person)}</td>
                 <td class="quiet">{[address, protocol].filter(Boolean).join(" · ")}</td>
               </tr>
             ))}

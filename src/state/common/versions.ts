@@ -151,6 +151,8 @@ export const ruleVersions = {
   previousInEvents: 10,
   /** An `expire` names what ends and what is held, trouble is noted as a span of time, and the command `releaseHeld`. */
   leaderDecides: 10,
+  /** A history names the person of a login with the id, and not only by name. */
+  personIdsInHistories: 10,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -94,7 +94,7 @@ test("the audit trail and the history name the person, and no log line has the s
   const actions = ["login.end", "instance.deregister", "instance.drain", "login.begin"];
   expect(entries).toMatchObject(actions.map((action) => ({ action, ...byAda })));
   const { events } = (await as("admin", "GET", "/v1/services/shop-web/history")).json;
-  expect(events).toMatchObject(Array(3).fill({ by: "ada@example.com as shop" }));
+  expect(events).toMatchObject(Array(3).fill({ by: "ada@example.com (corp:ada) as shop" }));
   expect(JSON.stringify(logged)).toContain("ada@example.com");
   expect(JSON.stringify(logged)).not.toContain(secret);
 });

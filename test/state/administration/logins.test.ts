@@ -1,7 +1,9 @@
 import { beforeEach, expect, test } from "vitest";
 import { administrationLimits as limits, type AddLogin } from "../../../src/state/administration/commands.ts";
+import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import { continueAfterRestore } from "../../../src/state/machine/restore.ts";
 import { versionOf } from "../../../src/state/machine/versions.ts";
+import { register } from "../../support/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 
 const at = 1_700_000_000_000;
@@ -82,4 +84,19 @@ test("a login needs a stored token, a new secret and a lifetime of at most a wee
 
 test("no login is written while a member runs 1.0.0", () => {
   expect(versionOf(login("ada"))).toBe(9);
+});
+
+test("a history has the id of a person beside the name, once all members know that", () => {
+  harness = new Harness(versionBefore("personIdsInHistories"));
+  const person = { id: "corp:eve", name: "on-call@example.com" };
+  const byEve = { by: "shop", origin: { protocol: "native", address: "10.0.0.9", person } };
+  harness.entry(anEnvelope(register("a"), byEve));
+  harness.version = commandVersion;
+  harness.entry(anEnvelope(register("b"), byEve));
+  harness.restart();
+  const lines = harness.registry.history("default", "web", { id: null, beforeRevision: null, limit: 2 });
+  expect(lines.map(({ by }) => by)).toEqual([
+    "on-call@example.com (corp:eve) as shop",
+    "on-call@example.com as shop",
+  ]);
 });

@@ -272,7 +272,7 @@ function announce(
     id: instance?.id ?? null,
     incarnation: instance?.incarnation ?? null,
     reason,
-    by: authorInWords(envelope.by, envelope.origin?.person),
+    by: authorOf(state, envelope),
     member: envelope.member,
     // People read wall clocks. This is the clock of the member that brought the command, minus the cluster time since
     // then.
@@ -291,6 +291,12 @@ function announce(
   const own = new HistoryLine(service.namespace, service.name, line);
   state.changed.put(own);
   state.histories.add(service, own);
+}
+
+function authorOf({ counters }: RegistryState, { by, origin }: Context["envelope"]): string | null {
+  const person = origin?.person;
+  if (person === undefined || isInForce("personIdsInHistories", counters)) return authorInWords(by, person);
+  return `${person.name} as ${by}`;
 }
 
 export function notRegistered(key: InstanceKey): Failure {
