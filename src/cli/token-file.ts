@@ -33,9 +33,10 @@ export function changeTokens(
   path: string,
   change: (tokens: readonly AccessToken[]) => readonly AccessToken[],
 ): void {
-  const ignored = new Set<string>();
+  const [ignored, kept] = [new Set<string>(), new Set<string>()];
   const refuse: Doubt = (doubt, kind) => {
     if (kind === "ignored") return void ignored.add(doubt);
+    if (kind === "issuer") return void kept.add(doubt);
     throw new CommandFailure(exitCodes.failed, `${doubt}. Mend that in an editor first.`);
   };
   const before = tokensIn(path, refuse);
@@ -66,6 +67,7 @@ export function changeTokens(
     throw new CommandFailure(exitCodes.failed, `${path} was not changed: ${why}`);
   }
   for (const one of ignored) note(`${one}. That entry was removed.`);
+  for (const one of kept) note(one);
 }
 
 function keepOwnerAndMode(from: string, to: string): void {

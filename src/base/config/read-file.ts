@@ -40,7 +40,7 @@ export interface TokenFile {
 /** `doubt` receives a warning for each likely mistake. */
 export function readTokensFile(path: string, doubt?: Doubt): TokenFile {
   const text = readFileText(`The token file ${path}`, path, ofMember);
-  return { tokens: readTokens({ path, text, doubt }), issuers: readIssuers({ path, text }) };
+  return { tokens: readTokens({ path, text, doubt }), issuers: readIssuers({ path, text, doubt }) };
 }
 
 /** A certificate, its key, and perhaps the CA of the other side. Null without a certificate. */

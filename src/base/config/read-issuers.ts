@@ -13,6 +13,7 @@ import {
 } from "../lib/issuer.ts";
 import { isName } from "../lib/names.ts";
 import { parseJsonFile, type JsonFile } from "./json-file.ts";
+import type { Doubt } from "./read-tokens.ts";
 import { ConfigError } from "./start-error.ts";
 
 const lifetimeDefault = "8h";
@@ -26,24 +27,28 @@ interface Reading {
   readonly folder: string;
   readonly lineOf: JsonFile["lineOf"];
   readonly problems: string[];
+  readonly doubts: string[];
 }
 
 /** For a file that `readTokens` has accepted. Throws a ConfigError with all problems. */
 export function readIssuers({
   path,
   text,
+  doubt,
 }: {
   readonly path: string;
   readonly text: string;
+  readonly doubt?: Doubt | undefined;
 }): readonly IssuerSettings[] {
   const { value, lineOf } = parseJsonFile(text);
-  const reading: Reading = { folder: dirname(path), lineOf, problems: [] };
+  const reading: Reading = { folder: dirname(path), lineOf, problems: [], doubts: [] };
   const file = new Fields(reading, [], value, null);
   const issuers = file.has("issuers") ? file.objects("issuers", issuerFields).map(issuerIn) : [];
   const repeated = issuers.find(({ name }, i) => issuers.findIndex((one) => one.name === name) !== i);
   if (repeated !== undefined) reading.problems.push(`two issuers have the name "${repeated.name}"`);
   if (reading.problems.length > 0)
     throw new ConfigError(reading.problems.map((problem) => `The token file ${path}: ${problem}.`));
+  for (const one of reading.doubts) doubt?.(`${path} ${one}`, "issuer");
   return issuers;
 }
 
@@ -87,6 +92,11 @@ function issuerIn(given: Fields): IssuerSettings {
   given.check(keysUrl === null || keysFile === null, "give keysUrl or keysFile, not both");
   given.check(keysTokenFile === null || keysUrl !== null, "keysTokenFile needs keysUrl");
   given.check(rules.length > 0, "an issuer needs at least one rule");
+  for (const field of ["issuer", "audience"] as const)
+    if (/^\s|\s$/.test(settings[field]))
+      given.doubt(`${field} begins or ends with a space, so it will not match a JWT`, field);
+  if (/\/\.well-known\/(openid-configuration|jwks\.json)\/?$/.test(issuer))
+    given.doubt("issuer will not match a JWT. Remove /.well-known/ and what follows it", "issuer");
   return settings;
 }
 
@@ -153,6 +163,11 @@ class Fields {
     if (holds) return;
     const place = field !== undefined && this.has(field) ? [...this.#place, field] : this.#place;
     this.#reading.problems.push(`in line ${this.#reading.lineOf(...place)}: ${rule}`);
+  }
+
+  /** For a likely mistake that does not stop a member. */
+  doubt(warning: string, field: string): void {
+    this.#reading.doubts.push(`in line ${this.#reading.lineOf(...this.#place, field)}: ${warning}`);
   }
 
   has(name: string): boolean {

@@ -18,8 +18,11 @@ import { ConfigError } from "./start-error.ts";
 const fields = ["name", "sha256", "rights", "namespace", "servicePrefix", "grants"] as const;
 type TokenFields = Partial<Record<(typeof fields)[number], unknown>>;
 
-/** Receives a warning for each likely mistake. `ignored`: the entry has no effect, so removing it changes no token. */
-export type Doubt = (warning: string, kind?: "ignored") => void;
+/**
+ * Receives a warning for each likely mistake. `ignored`: the entry has no effect, so removing it changes no token.
+ * `issuer`: it is in `issuers`, which a change of the tokens keeps as it is.
+ */
+export type Doubt = (warning: string, kind?: "ignored" | "issuer") => void;
 
 /**
  * `{"tokens": [{"name", "sha256", "rights"?, "namespace"?, "servicePrefix"?, "grants"?}]}`, with at least one token.

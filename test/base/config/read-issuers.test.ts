@@ -52,3 +52,14 @@ test.each<[string, object, string]>([
 test("two issuers cannot have one name", () => {
   expect(() => read(issuer, issuer)).toThrow('two issuers have the name "corp"');
 });
+
+test.each<[object, string]>([
+  [{ issuer: "https://id.example.com " }, "in line 6: issuer begins or ends with a space"],
+  [{ audience: "rollcall\n" }, "in line 7: audience begins or ends with a space"],
+  [{ issuer: "https://id.example.com/.well-known/openid-configuration" }, "Remove /.well-known/"],
+])("an issuer with %j, which no JWT matches, is read with a warning", (changes, says) => {
+  const doubts: string[] = [];
+  const text = JSON.stringify({ tokens: [], issuers: [{ ...issuer, ...changes }] }, null, 2);
+  expect(readIssuers({ path: "tokens.json", text, doubt: (one) => void doubts.push(one) })).toHaveLength(1);
+  expect(doubts).toEqual([expect.stringContaining(says)]);
+});
