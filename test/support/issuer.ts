@@ -17,6 +17,10 @@ interface Options {
   /** Where it may send a browser back to, beside the address of `rollcall login`. */
   readonly consoleUrls?: readonly string[];
   readonly clientSecret?: string;
+  /** It takes the secret only in this way, as Ory Hydra and Authelia do. By default it takes both. */
+  readonly secretIn?: "header" | "body";
+  /** By default only UserInfo has the groups and the email address. */
+  readonly hasFullIdTokens?: true;
   readonly tls?: TlsCredentials;
 }
 
@@ -51,6 +55,12 @@ export class TestIssuer {
     issuer.url = `${tls === undefined ? "http" : "https"}://127.0.0.1:${(server.address() as AddressInfo).port}`;
     issuer.#provider = provider(issuer.url, issuer.#key, options);
     return issuer;
+  }
+
+  /** Answers one path in place of the provider. */
+  replace(path: string, listener: RequestListener): void {
+    this.override = (request, response) =>
+      (request.url === path ? listener : this.#provider)(request, response);
   }
 
   /** For `issuers` in a token file. */
@@ -113,7 +123,7 @@ function claimsOf(sub: string): { readonly sub: string; readonly email: string; 
 function provider(
   url: string,
   { kid, privateKey }: Key,
-  { consoleUrls = [], clientSecret }: Options,
+  { consoleUrls = [], clientSecret, secretIn, hasFullIdTokens }: Options,
 ): RequestListener {
   const oidc: Provider = new Provider(url, {
     clients: [
@@ -131,7 +141,7 @@ function provider(
     jwks: { keys: [{ ...privateKey.export({ format: "jwk" }), kid } as JWK] },
     cookies: { keys: [kid] },
     claims: { email: ["email"], profile: ["groups"] },
-    conformIdTokenClaims: false,
+    ...(hasFullIdTokens && { conformIdTokenClaims: false }),
     ttl: { AccessToken: 600, Grant: 600, IdToken: 600, Interaction: 600, Session: 600 },
     // Its own pages load fonts from the internet.
     features: { devInteractions: { enabled: false } },
@@ -139,10 +149,13 @@ function provider(
     findAccount: (_context, accountId) => ({ accountId, claims: () => claimsOf(accountId) }),
   });
   const others = oidc.callback();
-  return (request, response) =>
-    void (request.url!.startsWith("/interaction/")
-      ? askForName(oidc, request, response)
-      : others(request, response));
+  return (request, response) => {
+    const given = request.headers.authorization === undefined ? "body" : "header";
+    if (request.url === "/token" && given !== (secretIn ?? given))
+      response.writeHead(401, { "content-type": "application/json" }).end('{"error":"invalid_client"}');
+    else if (request.url!.startsWith("/interaction/")) void askForName(oidc, request, response);
+    else void others(request, response);
+  };
 }
 
 async function askForName(oidc: Provider, request: IncomingMessage, response: ServerResponse): Promise<void> {

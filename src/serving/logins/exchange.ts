@@ -10,8 +10,8 @@ import type { Caller, Core, WriteLimits } from "../contract.ts";
 import { RefusalLog } from "../refusals.ts";
 import type { Issuer } from "./issuer.ts";
 import type { Libraries } from "./libraries.ts";
-import { matchingRules, personIn, type Claims } from "./rules.ts";
-import type { SignInResult } from "./sign-in.ts";
+import { matchingRules, notAdmitted, personIn } from "./rules.ts";
+import type { SignInResult, Verified } from "./sign-in.ts";
 
 /** Each holds a slot and perhaps a connection, and a slow issuer must not take those of other requests. */
 const waitingMax = 64;
@@ -65,9 +65,16 @@ export class LoginExchange {
 
   logIn(caller: Caller, request: LoginRequest, limits?: WriteLimits): Promise<Json<"newLogin">> {
     return this.#logged(caller, async (loaded) => {
-      const [issuer, claims] = await this.#verify(loaded, request);
+      const [issuer, { claims, userInfoFailure }] = await this.#verify(loaded, request);
       const person = personIn(claims, issuer);
-      const rules = matchingRules(claims, issuer, person);
+      const rules = matchingRules(claims, issuer);
+      if (rules.length === 0) throw userInfoFailure ?? notAdmitted(claims, issuer, person);
+      // UserInfo may be on another host, which a firewall hides. The ID token alone has admitted this person.
+      if (userInfoFailure !== undefined)
+        this.#core.logger.warn(
+          { issuer: issuer.name, reason: userInfoFailure.message },
+          "issuer's UserInfo failed",
+        );
       const tokens = rules.map(({ token }) => token);
       const rule = rules.find(({ token }) => token === (request.token ?? token));
       if (rule === undefined)
@@ -88,15 +95,17 @@ export class LoginExchange {
   async #verify(
     { libraries, issuers }: Loaded,
     request: LoginRequest,
-  ): Promise<readonly [IssuerSettings, Claims]> {
+  ): Promise<readonly [IssuerSettings, Verified]> {
     const issuer =
       "jwt" in request
         ? libraries.issuerOf(request.jwt, issuers)
         : signInIssuer(issuers, request.signIn.issuer);
-    const claims = await this.#waitFor(issuer, async () =>
-      issuer.verify("jwt" in request ? request.jwt : await libraries.finishSignIn(issuer, request.signIn)),
+    const verified = await this.#waitFor(issuer, async () =>
+      "jwt" in request
+        ? { claims: await issuer.verify(request.jwt) }
+        : libraries.finishSignIn(issuer, request.signIn),
     );
-    return [issuer.settings, claims];
+    return [issuer.settings, verified];
   }
 
   async #waitFor<Result>(issuer: Issuer, ask: () => Promise<Result>): Promise<Result> {

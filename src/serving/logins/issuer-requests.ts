@@ -1,15 +1,17 @@
 /** Everything that a member reads for an issuer: its HTTP responses, and the files that its settings name. */
 
 import { readFile } from "node:fs/promises";
-import { request as httpRequest, type IncomingMessage, type RequestOptions } from "node:http";
-import { request as httpsRequest } from "node:https";
+import { request as httpRequest, type IncomingMessage } from "node:http";
+import { request as httpsRequest, type RequestOptions } from "node:https";
 import type { LookupFunction } from "node:net";
+import { connect } from "node:tls";
 import { connectionFailure, unknownAuthority } from "../../base/lib/connection-failure.ts";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isSafeIssuerUrl, type IssuerSettings } from "../../base/lib/issuer.ts";
 import { hostLookups } from "../../base/net/host-lookups.ts";
 import { readBody } from "../../base/net/read-body.ts";
+import { hostOf, proxyFor, serverNameOf, tunnel } from "./proxy.ts";
 
 export const issuerLimits = { timeoutMs: 5_000, responseBytesMax: 1024 * 1024 } as const;
 
@@ -34,6 +36,8 @@ export async function askIssuer(
   { method, headers, body }: IssuerRequest,
 ): Promise<Response> {
   if (!isSafeIssuerUrl(url)) throw new Error(`${url} does not use TLS`);
+  const target = new URL(url);
+  const proxy = proxyFor(target);
   const options = {
     method,
     headers: Object.fromEntries(new Headers(headers)),
@@ -42,7 +46,12 @@ export async function askIssuer(
     ...(caFile !== null && { ca: await textOfFile(caFile) }),
   };
   try {
-    const response = await send(url, options, body instanceof URLSearchParams ? body.toString() : undefined);
+    const response = await send(
+      target,
+      proxy,
+      options,
+      body instanceof URLSearchParams ? body.toString() : undefined,
+    );
     const {
       statusCode: status = 0,
       headers: { "content-type": type = "" },
@@ -58,15 +67,26 @@ export async function askIssuer(
       : connectionFailure(error);
     const remedy = why === unknownAuthority ? ": name it in caFile" : "";
     // Without a cause, because `issuerUnavailable` reports the innermost message.
-    throw new Error(`${url}: ${why}${remedy}`);
+    throw new Error(`${url}${proxy === null ? "" : ` through the proxy ${proxy.host}`}: ${why}${remedy}`);
   }
 }
 
-function send(url: string, options: RequestOptions, body: string | undefined): Promise<IncomingMessage> {
-  const request = new URL(url).protocol === "https:" ? httpsRequest : httpRequest;
+async function send(
+  url: URL,
+  proxy: URL | null,
+  options: RequestOptions,
+  body: string | undefined,
+): Promise<IncomingMessage> {
+  const request = url.protocol === "https:" ? httpsRequest : httpRequest;
+  const socket = proxy && (await tunnel(proxy, url, options));
+  const peer = { host: hostOf(url), servername: serverNameOf(url), ca: options.ca };
   // A kept connection may close just as it is used, and a code cannot be sent twice.
+  const connection: RequestOptions =
+    socket === null
+      ? { agent: false }
+      : { defaultPort: 443, createConnection: () => connect({ ...peer, socket }) };
   return new Promise((resolve, reject) =>
-    request(url, { ...options, agent: false }, resolve)
+    request(url, { ...options, ...connection }, resolve)
       .on("error", reject)
       .end(body),
   );

@@ -3,7 +3,7 @@
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Condition, IssuerSettings, LoginRule } from "../../base/lib/issuer.ts";
-import type { Person } from "../../base/lib/person.ts";
+import { personInWords, type Person } from "../../base/lib/person.ts";
 import { printableLine } from "../../base/lib/printable.ts";
 import { administrationLimits } from "../../state/administration/commands.ts";
 
@@ -19,24 +19,38 @@ export function personIn(claims: Claims, issuer: IssuerSettings): Person {
       "unauthenticated",
       `The claim "sub" of the JWT must be printable text of at most ${personIdChars - issuer.name.length - 1} characters.`,
     );
-  const names = issuer.nameClaims.map((claim) => valueAt(claims, [claim]));
-  const name = names.find((one): one is string => typeof one === "string" && one !== "") ?? id;
+  const name = nameIn(claims, issuer) ?? id;
   return { id, name: shorten(personNameChars - 1, printableLine(name).toWellFormed()) };
 }
 
-/** The first matching rule for each token, in the order of the file. Throws `forbidden` if none matches. */
-export function matchingRules(claims: Claims, issuer: IssuerSettings, person: Person): readonly LoginRule[] {
+function nameIn(claims: Claims, { nameClaims }: IssuerSettings): string | undefined {
+  const names = nameClaims.map((claim) => valueAt(claims, [claim]));
+  return names.find((one): one is string => typeof one === "string" && one !== "");
+}
+
+/** Whether the person's name is missing, or a claim that a rule reads. */
+export function lacksClaims(claims: Claims, issuer: IssuerSettings): boolean {
+  const conditions = issuer.rules.flatMap(({ when }) => when);
+  return (
+    nameIn(claims, issuer) === undefined ||
+    conditions.some(({ claim }) => valueAt(claims, claim) === undefined)
+  );
+}
+
+/** The first matching rule for each token, in the order of the file. */
+export function matchingRules(claims: Claims, { rules }: IssuerSettings): readonly LoginRule[] {
+  const matching = rules.filter(({ when }) => when.every((condition) => holds(claims, condition)));
+  return matching.filter(({ token }, i) => matching.findIndex((rule) => rule.token === token) === i);
+}
+
+/** For claims that no rule matches. */
+export function notAdmitted(claims: Claims, issuer: IssuerSettings, person: Person): RollcallError {
   const failed = issuer.rules.map(({ when }) => when.find((condition) => !holds(claims, condition)));
-  const matching = issuer.rules.filter((_, i) => failed[i] === undefined);
-  if (matching.length > 0)
-    return matching.filter(({ token }, i) => matching.findIndex((rule) => rule.token === token) === i);
   // Without the values of the rules, which are nobody's business who has no access.
   const reasons = new Set(failed.map((condition) => failureInWords(claims, condition!)));
-  // At many issuers `sub` is a random id, by which an administrator does not know the person.
-  const who = person.name === person.id ? person.id : `${person.name} (${person.id})`;
-  throw new RollcallError(
+  return new RollcallError(
     "forbidden",
-    `No rule of the issuer "${issuer.name}" admits ${who}: ${[...reasons].join("; ")}. Ask an administrator for access.`,
+    `No rule of the issuer "${issuer.name}" admits ${personInWords(person)}: ${[...reasons].join("; ")}. Ask an administrator for access.`,
   );
 }
 

@@ -1,25 +1,15 @@
 import { generateKeyPairSync } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { decodeJwt, decodeProtectedHeader, SignJWT, UnsecuredJWT } from "jose";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { certificatesFor } from "../../support/certificates.ts";
 import { TestIssuer } from "../../support/issuer.ts";
-import { withIssuer } from "./harness.ts";
+import { fileWith, withIssuer } from "./harness.ts";
 
 afterEach(() => void vi.useRealTimers());
 
 function pass(ms: number): void {
   vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + ms });
-}
-
-function fileWith(content: string): string {
-  const folder = mkdtempSync(join(tmpdir(), "rollcall-issuer-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  writeFileSync(join(folder, "file"), content);
-  return join(folder, "file");
 }
 
 test("a JWT becomes a login with the grants of the stored token, and is no token itself", async () => {

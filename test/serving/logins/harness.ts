@@ -1,6 +1,10 @@
 /** A served member with the issuer `corp`, the stored token `shop`, and the administrator `admin`. */
 
 import { hash } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished } from "vitest";
 import { readIssuers } from "../../../src/base/config/read-issuers.ts";
 import { accessRights } from "../../../src/base/lib/access-token.ts";
 import { silentLogger, type LogFields } from "../../../src/base/observability/logger.ts";
@@ -53,4 +57,12 @@ export async function withIssuer(given?: TestIssuer, options: ServeOptions = {})
     works: async (secret) => (await as(secret, "GET", "/v1/services")).status === 200,
     logIn: async (claims) => (await exchange(await issuer.jwt(claims))).json.secret as string,
   };
+}
+
+/** Returns its path. It is removed with the test. */
+export function fileWith(content: string): string {
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-issuer-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, "file"), content);
+  return join(folder, "file");
 }

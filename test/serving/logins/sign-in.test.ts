@@ -1,11 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { Json } from "../../../src/api/types.ts";
 import type { Reply } from "../../protocols/native/harness.ts";
 import { TestIssuer } from "../../support/issuer.ts";
-import { withIssuer, type WithIssuer } from "./harness.ts";
+import { fileWith, withIssuer, type WithIssuer } from "./harness.ts";
 
 const redirectUrl = "http://127.0.0.1:50000/callback";
 
@@ -92,13 +90,10 @@ test("an issuer without signIn has no button, and takes no code", async () => {
   expect((await finish(world, result)).status).toBe(404);
 });
 
-test("a confidential client shows its secret to the issuer", async ({ onTestFinished }) => {
-  const folder = mkdtempSync(join(tmpdir(), "rollcall-sign-in-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const [clientSecret, clientSecretFile] = ["s3cret+/= %", join(folder, "secret")];
+test("a confidential client shows its secret to the issuer", async () => {
+  const [clientSecret, clientSecretFile] = ["s3cret+/= %", fileWith("outdated\n")];
   const world = await withIssuer(await TestIssuer.start({ clientSecret }));
   world.configure(world.issuer.entry({ signIn: { clientSecretFile } }));
-  writeFileSync(clientSecretFile, "outdated\n");
   const { status, json } = await finish(world, await signIn(world));
   expect([status, json.detail]).toEqual([503, expect.stringMatching(/invalid_client.*clientSecretFile/)]);
   writeFileSync(clientSecretFile, `${clientSecret}\r\n`);
@@ -112,4 +107,60 @@ test("an issuer that fails after the person has signed in makes the login unavai
   world.issuer.override = (_request, response) => void response.writeHead(502).end();
   const { status, json } = await finish(world, result);
   expect([status, json.detail]).toEqual([503, expect.stringContaining("/token: status 502")]);
+});
+
+test.each(["header", "body"] as const)(
+  "an issuer that takes the secret only in the %s needs no setting, and refuses at most one request",
+  async (secretIn) => {
+    const world = await withIssuer(await TestIssuer.start({ clientSecret: "s3cret+/= %", secretIn }));
+    world.configure(world.issuer.entry({ signIn: { clientSecretFile: fileWith("s3cret+/= %") } }));
+    for (let i = 0; i < 3; i += 1) expect((await finish(world, await signIn(world))).status).toBe(201);
+    expect(world.issuer.asked.filter((path) => path === "/token").length).toBeLessThanOrEqual(4);
+  },
+);
+
+function userInfo({ issuer }: WithIssuer, status: number, claims: object): void {
+  issuer.replace(
+    "/me",
+    (_request, response) =>
+      void response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(claims)),
+  );
+}
+
+test("UserInfo is not asked if the ID token has every claim that is needed", async () => {
+  const world = await withIssuer(await TestIssuer.start({ hasFullIdTokens: true }));
+  expect((await finish(world, await signIn(world))).status).toBe(201);
+  expect(world.issuer.asked).not.toContain("/me");
+});
+
+test("the claims of UserInfo do not count if they are about another subject", async () => {
+  const world = await withIssuer();
+  userInfo(world, 200, { sub: "ada", groups: ["shop"] });
+  const { status, json } = await finish(world, await signIn(world, "stranger"));
+  expect([status, json.detail]).toEqual([503, expect.stringMatching(/UserInfo.*"sub"/)]);
+});
+
+test("UserInfo does not replace a claim of the ID token", async () => {
+  const world = await withIssuer(await TestIssuer.start({ hasFullIdTokens: true }));
+  world.configure(world.issuer.entry({ nameClaim: "nickname" }));
+  userInfo(world, 200, { sub: "stranger", nickname: "Sam", groups: ["shop"] });
+  const { status, json } = await finish(world, await signIn(world, "stranger"));
+  expect([status, json.detail]).toEqual([403, expect.stringContaining("Sam (corp:stranger)")]);
+});
+
+test("while UserInfo fails, only a person whom the ID token admits gets a login", async () => {
+  const world = await withIssuer();
+  const rules = [
+    { when: [{ claim: "groups", contains: "shop" }], token: "shop" },
+    { when: [{ claim: "sub", equals: "ada" }], token: "shop" },
+  ];
+  world.configure(world.issuer.entry({ rules }));
+  userInfo(world, 401, {});
+  expect((await finish(world, await signIn(world))).json.person).toEqual({
+    id: "corp:ada",
+    name: "corp:ada",
+  });
+  expect(world.logged.map(({ line }) => line)).toContain("issuer's UserInfo failed");
+  const { status, json } = await finish(world, await signIn(world, "bob"));
+  expect([status, json.detail]).toEqual([503, expect.stringContaining("/me: status 401")]);
 });
