@@ -24,6 +24,10 @@ class Shop extends Harness {
     }
   }
 
+  connect(pod: string, member: string): void {
+    this.ok({ ...register(pod, { host: pod }, serviceOf(pod)), session: `connection:${member}` }, { member });
+  }
+
   silence(...pods: string[]): void {
     for (const pod of pods) this.living.delete(pod);
   }
@@ -229,19 +233,44 @@ test("a TTL check has a whole TTL for its next heartbeat once its member has rec
 
 test("the connections of a failed member stay for as long as others of them keep arriving, with one mark each", () => {
   const shop = new Shop();
-  const connect = (pod: string, member: string): unknown =>
-    shop.ok({ ...register(pod, { host: pod }, "cart"), session: `connection:${member}` }, { member });
-  for (const pod of pods("cart", 20)) connect(pod, "n1");
+  for (const pod of pods("cart", 20)) shop.connect(pod, "n1");
   shop.trouble({ cause: "member", member: "n1" }, 0);
   shop.run(20);
   for (let arrived = 1; arrived < 20; arrived += 1) {
-    for (const pod of pods("cart", arrived)) connect(pod, "n2");
+    for (const pod of pods("cart", arrived)) shop.connect(pod, "n2");
     shop.run(4);
   }
   const lines = shop.registry.history("default", "cart", { id: "cart20", beforeRevision: null, limit: 9 });
   expect(lines.map(({ type }) => type)).toEqual(["suspect", "registered"]);
   shop.run(6);
   expect(shop.ids("cart")).toHaveLength(19);
+});
+
+test("the connections of a failed member keep arriving, and stay, although the cluster was slow meanwhile", () => {
+  const shop = new Shop();
+  for (const pod of pods("cart", 20)) shop.connect(pod, "n1");
+  shop.run(20);
+  shop.trouble({ cause: "member", member: "n1" }, 0);
+  shop.trouble({ cause: "slow", member: null }, 5_000);
+  for (let arrived = 1; arrived < 20; arrived += 1) {
+    for (const pod of pods("cart", arrived)) shop.connect(pod, "n2");
+    shop.run(4);
+  }
+  expect(shop.ids("cart")).toHaveLength(20);
+});
+
+test("a client that keeps reconnecting to a member that has recovered does not keep that member's dead", () => {
+  const shop = new Shop();
+  shop.connect("cart1", "n1");
+  shop.run(2);
+  shop.trouble({ cause: "member", member: "n1" }, 0);
+  while (shop.now < 30_000) {
+    shop.connect("pay1", "n1");
+    shop.run(3);
+    shop.ok({ ...deregister("pay1", "pay"), isDisconnect: true, afterMs: 2_000 });
+    shop.run(1);
+  }
+  expect(shop.ids("cart")).toEqual([]);
 });
 
 test("a known id that registers at the address of a held instance takes it", () => {

@@ -5,7 +5,7 @@
 
 import { joinNames } from "../../../base/lib/names.ts";
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
-import type { Departure, Silence, Witness } from "../../../state/registry/data/holds.ts";
+import type { Departure, Silence, TroubleSpan, Witness } from "../../../state/registry/data/holds.ts";
 import { ownHold, statusOf, type Instance } from "../../../state/registry/model.ts";
 import type { LostTime } from "./lost-time.ts";
 
@@ -147,12 +147,14 @@ export class Census {
     });
   }
 
-  /** When a connection of this member was last back from a silence; -Infinity if none is. */
-  lastReturnFrom(member: string, namespace: string): number {
-    return once(this.#returns, `${namespace} ${member}`, () =>
+  /** When a connection that the member lost in this failure was last back; -Infinity if none is. */
+  lastReturnFrom({ member, lastAt }: TroubleSpan, namespace: string): number {
+    return once(this.#returns, `${namespace} ${member} ${lastAt}`, () =>
       Math.max(
         ...this.#sampleOf(namespace, false).map(({ isConnection, lastSilence }) =>
-          isConnection && lastSilence?.member === member ? lastSilence.endedAt : -Infinity,
+          isConnection && lastSilence?.member === member && lastSilence.heardAt <= lastAt
+            ? lastSilence.endedAt
+            : -Infinity,
         ),
       ),
     );

@@ -49,6 +49,11 @@ export class LostTime {
     );
   }
 
+  /** The last failure of the member that heard the provider last, if it came during this wait. */
+  failureDuring(wait: Wait): TroubleSpan | undefined {
+    return this.#ofMembers.findLast((span) => span.member === wait.member && isDuring(span, wait));
+  }
+
   /** The latest deadline that any trouble gives. It is that of the wait if there was none. */
   delayOf(wait: Wait, isConnection: boolean): Delay {
     const { heardAt, dueAt, ttlMs } = wait;
@@ -61,7 +66,7 @@ export class LostTime {
       if (span.lastAt >= heardAt && (span.cause === "outage" || span.lastAt - span.since >= longTroubleMs))
         allow(span, span.lastAt + Math.max(ttlMs, returnMsMin));
     for (const span of this.#ofMembers) {
-      if (span.lastAt < heardAt || span.since > dueAt) continue;
+      if (!isDuring(span, wait)) continue;
       // A TTL check has no time for a second attempt, and a balancer sends each heartbeat to another member.
       const mayHaveUsed = wait.kind === "heartbeat" && heardAt < span.since + balancerMs;
       if (span.member !== wait.member && !mayHaveUsed) continue;
@@ -85,4 +90,8 @@ export class LostTime {
     const hasRecovered = lastAt < Math.min(twiceItsTtl, this.#now - goesOnMs);
     return Math.max(twiceItsTtl + goesOnMs, hasRecovered ? lastAt + ttlMs : 0);
   }
+}
+
+function isDuring({ since, lastAt }: TroubleSpan, { heardAt, dueAt }: Wait): boolean {
+  return lastAt >= heardAt && since <= dueAt;
 }

@@ -197,10 +197,8 @@ class Rule {
   /** Thousands of connections need longer to move than a few. They keep their time while others are still arriving. */
   #forOwnTrouble({ provider: { instance, isConnection }, wait }: Case): Delay {
     const delay = this.#lost.delayOf(wait, isConnection);
-    const isMoving = isConnection && delay.member !== null;
-    const movesBy = isMoving
-      ? this.#census.lastReturnFrom(delay.member, instance.namespace) + reconnectMs
-      : 0;
+    const failure = isConnection ? this.#lost.failureDuring(wait) : undefined;
+    const movesBy = failure ? this.#census.lastReturnFrom(failure, instance.namespace) + reconnectMs : 0;
     const until = Math.min(Math.max(delay.until, movesBy), wait.dueAt + longestMs);
     return { ...delay, until, isGrowing: delay.isGrowing || movesBy > delay.until };
   }
