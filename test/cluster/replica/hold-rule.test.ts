@@ -1,6 +1,6 @@
 // Single decisions of the rule for holds. `bad-days.test.ts` and `ordinary-days.test.ts` have whole days.
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { look } from "../../../src/cluster/replica/expiry/rule.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import type { Trouble } from "../../../src/state/registry/commands.ts";
@@ -271,6 +271,16 @@ test("a client that keeps reconnecting to a member that has recovered does not k
     shop.run(1);
   }
   expect(shop.ids("cart")).toEqual([]);
+});
+
+test("a service that takes many held addresses is read once", () => {
+  const shop = shopOf(pods("cart", 20));
+  shop.living.clear();
+  shop.run(11);
+  for (const pod of pods("cart", 20)) shop.ok(register(pod, { host: pod, ttlMs }, "pay"));
+  const siblings = vi.spyOn(shop.registry.expiry, "siblings");
+  expect(shop.pass(0).expired).toBe(20);
+  expect(siblings.mock.calls.filter(([{ service }]) => service === "pay")).toHaveLength(1);
 });
 
 test("a known id that registers at the address of a held instance takes it", () => {

@@ -1,13 +1,17 @@
 /** Finds the programs that have registered at the addresses of overdue providers. */
 
+import { joinNames } from "../../../base/lib/names.ts";
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
 import type { Silence } from "../../../state/registry/data/holds.ts";
 import type { Instance } from "../../../state/registry/model.ts";
 import { addressOf } from "../../../state/registry/silence.ts";
+import { once } from "./census.ts";
 
 export class Newcomers {
   readonly #view: ExpiryView;
   readonly #byAddress: ReadonlyMap<string, readonly Provider[]>;
+  /** By service, and then by address. */
+  readonly #siblings = new Map<string, ReadonlyMap<string, readonly Provider[]>>();
 
   constructor(view: ExpiryView, overdue: readonly Provider[]) {
     const since = overdue.reduce(
@@ -18,9 +22,7 @@ export class Newcomers {
       overdue.flatMap(({ instance }) => view.withThoseOnIt(instance)).map(({ declared }) => declared.host),
     );
     this.#view = view;
-    this.#byAddress = Map.groupBy(view.registeredSince(since, hosts), ({ instance }) =>
-      addressOf(instance.declared),
-    );
+    this.#byAddress = byAddress(view.registeredSince(since, hosts));
   }
 
   /** A node is lost if any of its services is. */
@@ -40,9 +42,15 @@ export class Newcomers {
       const isNewer = incarnation > instance.incarnation && other.heardSince >= silence.heardAt;
       if (!isNewer || other.heardAt <= silence.missedAt) return false;
       if (namespace === instance.namespace && service === instance.service) return true;
-      const wasThere = (one: Provider): boolean =>
-        one.instance.incarnation < incarnation && addressOf(one.instance.declared) === address;
-      return other.lastSilence === null && !this.#view.siblings(other.instance, false).some(wasThere);
+      const siblings = once(this.#siblings, joinNames(namespace, service), () =>
+        byAddress(this.#view.siblings(other.instance, false)),
+      );
+      const wasThere = siblings.get(address)!.some((one) => one.instance.incarnation < incarnation);
+      return other.lastSilence === null && !wasThere;
     });
   }
+}
+
+function byAddress(providers: readonly Provider[]): ReadonlyMap<string, readonly Provider[]> {
+  return Map.groupBy(providers, ({ instance }) => addressOf(instance.declared));
 }
