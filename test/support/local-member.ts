@@ -123,7 +123,8 @@ export class LocalMember implements RegistryMember {
   advance(ms: number): void {
     const end = this.#clusterTime + ms;
     for (;;) {
-      const deadline = this.registry.expiry.hasMarks ? this.#clusterTime - 1 : this.registry.nextDeadline();
+      const deadline =
+        this.registry.expiry.markCount > 0 ? this.#clusterTime - 1 : this.registry.nextDeadline();
       if (deadline === null || deadline >= end) break;
       this.#clusterTime = Math.max(this.#clusterTime, deadline + 1);
       const expire = expireAt(this.registry, this.#clusterTime);

@@ -95,7 +95,7 @@ export class Controls {
     const isCutOff = registry.expiry.troubles.some(
       (one) => one.namespace === namespace && member.clusterNow() < one.lastAt + cutOffLastsMs,
     );
-    return isCutOff || (registry.expiry.hasMarks && registry.service(namespace, service).protected);
+    return isCutOff || (registry.expiry.markCount > 0 && registry.service(namespace, service).protected);
   }
 
   tick(voters: readonly string[]): void {

@@ -92,10 +92,6 @@ export class ExpiryView {
     return this.#stores.state.held.size;
   }
 
-  get hasMarks(): boolean {
-    return this.#stores.state.held.size > 0;
-  }
-
   /** Before the rule `leaderDecides`: whether an `expire` would act on a deadline. */
   isAnythingExpiring(now: number): boolean {
     return expiring(this.#stores, now).next().value !== undefined;

@@ -28,7 +28,7 @@ export interface MachineView extends RegistryView, KeyspaceView {
   revisionBefore(ageMs: number): number;
   /** The cluster time of this revision. A later time if its event is no longer kept. */
   timeOf(revision: number): number;
-  readonly expiry: Pick<ExpiryView, "mayHold" | "endedAt" | "troubles" | "hasMarks" | "holdsInEffect">;
+  readonly expiry: Pick<ExpiryView, "mayHold" | "endedAt" | "troubles" | "markCount" | "holdsInEffect">;
   readonly removedServices: Pick<RemovedServices, "size" | "find" | "all">;
   readonly usage: UsageView;
   readonly administration: AdministrationView;

@@ -111,7 +111,7 @@ export class Expiry {
   #look(now: number, nowMs: number): Look | null {
     const { registry } = this.#applier;
     const { expiry } = registry;
-    if (nowMs < this.#nextLookMs || ((registry.nextDeadline() ?? Infinity) > now && !expiry.hasMarks))
+    if (nowMs < this.#nextLookMs || ((registry.nextDeadline() ?? Infinity) > now && expiry.markCount === 0))
       return null;
     const troubles = this.#unnoted.reduce(withSpan, expiry.troubles);
     const found = look(expiry, now, {

@@ -97,7 +97,7 @@ export function endFailedSessions(core: ServingCore): void {
     if (now >= renewAt) renewAt = now + ((await renewSessionsOfAgents(own)) ? renewEveryMs : renewAgainMs);
     await core.shared(Directory).catchUp();
     const { failures } = core.shared(Directory);
-    if (failures === seenFailures && !own.view.expiry.hasMarks) return;
+    if (failures === seenFailures && own.view.expiry.markCount === 0) return;
     const failed = own.view
       .leases(keyRoots.consul)
       .filter((lease) => failingCheck(own, sessionDataOf(lease)) !== null);
