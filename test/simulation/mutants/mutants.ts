@@ -431,7 +431,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a hold does not end",
-    file: "cluster/replica/expiry/rule.ts",
+    file: "cluster/replica/expiry/hold-times.ts",
     find: `longestMs = 300_000`,
     replace: `longestMs = 400_000`,
     unitTest: {
@@ -442,7 +442,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a hold goes on although its service is heard",
-    file: "cluster/replica/expiry/rule.ts",
+    file: "cluster/replica/expiry/hold-times.ts",
     find: `returnMs = 60_000`,
     replace: `returnMs = 600_000`,
     unitTest: {

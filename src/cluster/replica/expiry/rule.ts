@@ -2,36 +2,20 @@
 
 import { isOfNamespace } from "../../../base/lib/hold-causes.ts";
 import { joinNames } from "../../../base/lib/names.ts";
-import type { Decisions, End, Mark } from "../../../state/machine/commands.ts";
+import type { Decisions, End } from "../../../state/machine/commands.ts";
 import type { ExpiryView, Overdue, Provider, ServiceFacts } from "../../../state/machine/expiry-view.ts";
 import { isStoppedAgent } from "../../../state/registry/agents.ts";
 import { mostDown } from "../../../state/registry/data/expiry-window.ts";
 import type { Silence, TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
 import { hasCriticalCheck } from "../../../state/registry/data/service.ts";
-import {
-  defaultServiceSettings,
-  ownHold,
-  type Held,
-  type Hold,
-  type Instance,
-} from "../../../state/registry/model.ts";
+import { defaultServiceSettings, ownHold, type Hold, type Instance } from "../../../state/registry/model.ts";
 import { Census, once, type ServiceCount } from "./census.ts";
+import { longestMs, reconnectMs, returnMs } from "./hold-times.ts";
+import { Locks } from "./locks.ts";
 import { LostTime, type Delay } from "./lost-time.ts";
+import { newMarks, notLaterThan, type Kept } from "./marks.ts";
 import { Newcomers } from "./newcomers.ts";
 import type { RecentBreaks } from "./recent-breaks.ts";
-
-const longestMs = 300_000;
-
-/** The time to return once an instance of the service is heard. Clients pause longer between attempts as trouble lasts. */
-const returnMs = 60_000;
-
-/** The same for a connection that was closed while others of its service stayed open. Its client reconnects at once. */
-const reconnectMs = 10_000;
-
-/** A shorter hold, or a smaller change of one, is not worth an event for all subscribers. */
-const markedMsMin = 2_000;
-
-const clockSkewMsMax = 10_000;
 
 export interface Look extends Decisions {
   /** Every hold of this look, whether it needs a new mark or not. */
@@ -68,12 +52,6 @@ interface Case {
   readonly mayHaveLocks: boolean;
 }
 
-interface Kept {
-  readonly provider: Provider;
-  readonly hold: Hold;
-  readonly isGrowing: boolean;
-}
-
 class Rule {
   readonly #view: ExpiryView;
   readonly #now: number;
@@ -82,13 +60,13 @@ class Rule {
   readonly #wallMs: number | undefined;
   readonly #lost: LostTime;
   readonly #census: Census;
+  readonly #locks: Locks;
   readonly #overdue: readonly Overdue[];
   readonly #held = new Map<Instance, Kept>();
   /** By service: the expiries of this look, which its window does not have yet. */
   readonly #expiries = new Map<string, number>();
   readonly #awaitedMs = new Map<string, number>();
   #newcomers: Newcomers | null = null;
-  #keysHeardAt: number | null = null;
   #namespacesWithMarks: ReadonlySet<string> | null = null;
 
   constructor(view: ExpiryView, now: number, { troubles = view.troubles, breaks, wallMs, number }: Extras) {
@@ -99,6 +77,7 @@ class Rule {
     this.#wallMs = wallMs;
     this.#lost = new LostTime(this.#troubles, now);
     this.#census = new Census(view, this.#lost, now);
+    this.#locks = new Locks(view, this.#lost, this.#census, now);
     this.#overdue = view.overdue(now, number);
   }
 
@@ -107,7 +86,10 @@ class Rule {
     const ends = ready.flatMap((due) => this.#endOf(due) ?? []);
     return {
       ends,
-      marks: [...this.#newMarks(), ...this.#view.needlessMarks(this.#now)],
+      marks: [
+        ...newMarks(this.#held.values(), this.#now, this.#wallMs),
+        ...this.#view.needlessMarks(this.#now),
+      ],
       holds: Array.from(this.#held.values(), ({ hold }) => hold),
       keepsAny: ends.length < this.#overdue.length,
       isAwaiting: ready.length < this.#overdue.length,
@@ -129,7 +111,8 @@ class Rule {
     const end = { kind, incarnation, dueAt, keepsInstances: false };
     if (wait === null) return end;
     if (wait.kind === "removal") return this.#isRemovalHeld(wait, providers[0]!) ? null : end;
-    if (wait.kind === "lock" || providers.length === 0) return this.#now < this.#lockEnd(wait) ? null : end;
+    if (wait.kind === "lock" || providers.length === 0)
+      return this.#now < this.#locks.endOf(wait) ? null : end;
 
     // A Consul session may end with a check.
     const mayHaveLocks = hasLocks || kind === "check";
@@ -144,13 +127,6 @@ class Rule {
       ({ cause, locksUntil }) => kind !== "keyLease" || (cause !== "protection" && this.#now < locksUntil),
     );
     return isKept ? null : { ...end, keepsInstances: kept.length > 0 };
-  }
-
-  #lockEnd(wait: Wait): number {
-    const { heardAt, ttlMs, dueAt } = wait;
-    if (dueAt <= this.#view.endedAt) return 0;
-    const twiceItsTtl = heardAt + 2 * ttlMs + this.#lost.between(heardAt, this.#now);
-    return Math.min(this.#lost.delayOf(wait, false).until, twiceItsTtl, dueAt + longestMs);
   }
 
   /** A critical check may have recovered unheard. No consumer gets its instance, so waiting costs nothing. */
@@ -177,7 +153,10 @@ class Rule {
       return null;
     }
     const lockEnd = (): number =>
-      Math.max(this.#lockEnd(wait), chosen === own ? 0 : this.#lockEndInNamespace(one));
+      Math.max(
+        this.#locks.endOf(wait),
+        chosen === own ? 0 : this.#locks.endInNamespace(instance, wait, silence),
+      );
     const locksUntil = Math.min(chosen.until, one.mayHaveLocks ? lockEnd() : Infinity);
     const { cause, member, until, isGrowing = false } = chosen;
     const hold = { cause, member, heardAt: silence.heardAt, until, locksUntil };
@@ -281,38 +260,6 @@ class Rule {
     const missedAt = Math.max(silence.heardAt, Math.min(silence.missedAt, ...shown));
     return this.#census.ofService(provider.instance, { ...silence, missedAt });
   }
-
-  /** The holder gets one more TTL, from when anybody in its namespace could be heard. A standby may have only a lease. */
-  #lockEndInNamespace({ provider: { instance }, wait, silence }: Case): number {
-    const { firstHeardAt } = this.#census.ofNamespace(instance.namespace, silence);
-    const keysHeardAt =
-      instance.namespace === "default" ? (this.#keysHeardAt ??= this.#view.keysHeardAt) : -1;
-    const heardAt = Math.min(firstHeardAt, keysHeardAt > silence.missedAt ? keysHeardAt : Infinity);
-    return notLaterThan(ownHold(instance), "locksUntil", Math.max(heardAt, wait.dueAt) + wait.ttlMs);
-  }
-
-  /** The marks that are missing or outdated. */
-  #newMarks(): Mark[] {
-    const marks: Mark[] = [];
-    for (const [instance, { provider, hold, isGrowing }] of this.#held) {
-      const marked = ownHold(instance);
-      // Such a hold would need a new mark at every look.
-      const latest = provider.dueAt + longestMs;
-      const shown = isGrowing ? { ...hold, until: latest, locksUntil: latest } : hold;
-      const isNews =
-        marked === null
-          ? hold.until - this.#now >= markedMsMin
-          : differ(marked, shown) || this.#isShownTooEarly(marked);
-      const isDue = isNews || (marked === null && hold.cause === "protection");
-      if (isDue) marks.push({ incarnation: instance.incarnation, dueAt: provider.dueAt, hold: shown });
-    }
-    return marks;
-  }
-
-  /** Cluster time stands still during an outage. */
-  #isShownTooEarly({ until, leavesAt }: Held): boolean {
-    return this.#wallMs !== undefined && this.#wallMs + until - this.#now - leavesAt > clockSkewMsMax;
-  }
 }
 
 /** A lease has time for a second attempt. A TTL check and a closed connection do not. */
@@ -328,12 +275,6 @@ function returnsBy({ provider: { instance }, wait, silence }: Case, { firstHeard
   return Math.min(notLaterThan(ownHold(instance), "until", end), latest);
 }
 
-/** The peer that was heard first may have left since, and that must not prolong a hold while others are heard. */
-function notLaterThan(mark: Hold | null, field: "until" | "locksUntil", end: number): number {
-  const isOfPeers = mark !== null && !["slow", "outage", "member"].includes(mark.cause);
-  return isOfPeers && end < Infinity ? Math.min(end, mark[field]) : end;
-}
-
 function isHeldWithNamespace(instance: Instance): boolean {
   const cause = ownHold(instance)?.cause;
   return cause !== undefined && isOfNamespace(cause);
@@ -343,9 +284,4 @@ function isHeldWithNamespace(instance: Instance): boolean {
 function isProtectable({ provider: { instance }, wait }: Case): boolean {
   const isDisconnect = wait.kind === "connection" && !instance.suspect;
   return !isDisconnect && !isStoppedAgent(instance) && (instance.hasLease || !hasCriticalCheck(instance));
-}
-
-function differ(left: Hold, right: Hold): boolean {
-  const apartMs = Math.max(Math.abs(left.until - right.until), Math.abs(left.locksUntil - right.locksUntil));
-  return left.cause !== right.cause || apartMs >= markedMsMin;
 }
