@@ -1,6 +1,6 @@
 /** The `expire` commands that a leader would propose, for tests without Raft. */
 
-import { look } from "../../src/cluster/replica/expiry/rule.ts";
+import { evaluate } from "../../src/cluster/replica/expiry/rule.ts";
 import { mix } from "../../src/state/common/record-format.ts";
 import { isInForce } from "../../src/state/common/versions.ts";
 import type { Expire } from "../../src/state/machine/commands.ts";
@@ -8,8 +8,8 @@ import type { Machine } from "../../src/state/machine/machine.ts";
 
 export function expireAt(registry: Machine, now: number, commandVersion = registry.commandVersion): Expire {
   if (!isInForce("leaderDecides", { commandVersion })) return { kind: "expire" };
-  // As on a leader, successive looks take different parts of a large silent fleet.
-  const { ends, marks } = look(registry.expiry, now, { number: mix(now + registry.revision) >>> 0 });
+  // As on a leader, successive evaluations take different parts of a large silent fleet.
+  const { ends, marks } = evaluate(registry.expiry, now, { number: mix(now + registry.revision) >>> 0 });
   return { kind: "expire", decisions: { ends, marks } };
 }
 

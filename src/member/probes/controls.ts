@@ -11,7 +11,7 @@ import { mix } from "../../state/common/record-format.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { isConfirmed } from "../../state/registry/checks.ts";
 import type { NoteTrouble } from "../../state/registry/commands.ts";
-import { placeOfWitness } from "../../state/registry/hearing.ts";
+import { hostAndServiceOf } from "../../state/registry/hearing.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { Planned, Schedule } from "./schedule.ts";
 
@@ -199,7 +199,7 @@ export class Controls {
 function haveFallenSilent(silent: ReadonlySet<Planned>, sample: readonly Planned[]): boolean {
   const machines = new Machines();
   for (const planned of sample)
-    if (silent.has(planned)) machines.addSilent(placeOfWitness(planned.instance));
-    else machines.addUnbroken(placeOfWitness(planned.instance));
+    if (silent.has(planned)) machines.addSilent(hostAndServiceOf(planned.instance));
+    else machines.addUninterrupted(hostAndServiceOf(planned.instance));
   return machines.haveFallenSilent;
 }

@@ -5,7 +5,14 @@ import { mix } from "../common/record-format.ts";
 import { isInForce } from "../common/versions.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { currentWindow } from "../registry/data/expiry-window.ts";
-import type { Departure, HoldInEffect, Silence, TroubleSpan, Wait, Witness } from "../registry/data/holds.ts";
+import type {
+  Departure,
+  HoldInEffect,
+  Silence,
+  TroubleSpan,
+  Wait,
+  PeerFacts,
+} from "../registry/data/holds.ts";
 import { heldWith } from "../registry/data/nodes.ts";
 import { Registration } from "../registry/data/registration.ts";
 import type { ProtectionWindow } from "../registry/data/service.ts";
@@ -16,14 +23,14 @@ import {
   lastSilenceOf,
   providerWait,
   silenceBefore,
-  witnessOf,
+  peerFactsOf,
 } from "../registry/hearing.ts";
 import { isNode, ownHold, type Instance, type ServiceSettings } from "../registry/model.ts";
 import type { End, Mark } from "./commands.ts";
 import { expiring, holdsInEffect } from "./due-version-9.ts";
 import { dueBy, followsKeys, incarnationOf, providersOf, waitOf, type Due, type Stores } from "./due.ts";
 
-export interface Provider extends Witness {
+export interface Provider extends PeerFacts {
   readonly instance: Instance;
   /** The first of its deadlines. */
   readonly dueAt: number;
@@ -245,7 +252,7 @@ export class ExpiryView {
       heardSince: hearing.heardSince,
       silence: wait && silenceBefore(wait, registration),
       lastSilence: lastSilenceOf(this.#stores.state, instance, hearing),
-      ...witnessOf(registration),
+      ...peerFactsOf(registration),
     };
   }
 

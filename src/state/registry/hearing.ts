@@ -11,7 +11,7 @@ import { joinNames } from "../../base/lib/names.ts";
 import { permanentMark } from "../../base/lib/reserved.ts";
 import { isStoppedAgent } from "./agents.ts";
 import { isFailing, isProbe } from "./checks.ts";
-import type { Departure, Hearing, Silence, Wait, Witness } from "./data/holds.ts";
+import type { Departure, Hearing, Silence, Wait, PeerFacts } from "./data/holds.ts";
 import type { Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
 import { connectionSession, isNode, type Declaration, type Instance } from "./model.ts";
@@ -144,7 +144,7 @@ export function noteDeparture(state: RegistryState, registration: Registration):
     departures.delete(place);
   }
   const departure = {
-    ...witnessOf(registration),
+    ...peerFactsOf(registration),
     namespace: instance.namespace,
     silence: { ...silence, endedAt: now },
   };
@@ -156,18 +156,18 @@ export function isRecent({ silence }: Departure, now: number): boolean {
   return now < silence.endedAt + departureLastsMs;
 }
 
-export function witnessOf(registration: Registration): Witness {
+export function peerFactsOf(registration: Registration): PeerFacts {
   const { instance, connection, suspicion, heardSince, pauseMs } = registration;
   const isOfConnection = connection !== 0 || instance.session?.startsWith(connectionSession) === true;
   return {
-    ...placeOfWitness(instance),
+    ...hostAndServiceOf(instance),
     speaksFor: spokenFor(instance),
     hasRenewed: heardSince < 0 || pauseMs > 0,
     isConnection: isOfConnection || suspicion?.cause === "presence" || suspicion?.cause === "disconnect",
   };
 }
 
-export function placeOfWitness(instance: Instance): Pick<Witness, "host" | "service"> {
+export function hostAndServiceOf(instance: Instance): Pick<PeerFacts, "host" | "service"> {
   return { host: instance.declared.host, service: isNode(instance) ? instance.id : instance.service };
 }
 
@@ -175,7 +175,7 @@ export function placeOfWitness(instance: Instance): Pick<Witness, "host" | "serv
  * The members renew a permanent instance, and an agent that was stopped is expected to be silent. One link renews the
  * copies of many machines, and an election may name another host than the provider in its process.
  */
-function spokenFor(instance: Instance): Witness["speaksFor"] {
+function spokenFor(instance: Instance): PeerFacts["speaksFor"] {
   const { metadata } = instance.declared;
   if (isStoppedAgent(instance) || metadata.some(([key]) => key === permanentMark[0])) return "nothing";
   return isCopy(metadata) || isElection(instance) ? "itself" : "machine";

@@ -35,7 +35,7 @@ function leaderAt(clusterTime: number) {
     driver as unknown as RaftDriver,
     applier as unknown as Applier,
     proposals,
-    { look: () => [] } as unknown as OwnTrouble,
+    { check: () => [] } as unknown as OwnTrouble,
   );
   return { expiry, facts, proposals, proposed, turns: () => turns };
 }

@@ -1,7 +1,7 @@
 // Single decisions of the rule for holds. `bad-days.test.ts` and `ordinary-days.test.ts` have whole days.
 
 import { expect, test, vi } from "vitest";
-import { look } from "../../../src/cluster/replica/expiry/rule.ts";
+import { evaluate } from "../../../src/cluster/replica/expiry/rule.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import type { Trouble } from "../../../src/state/registry/commands.ts";
 import { statusOf, type ServiceSettings } from "../../../src/state/registry/model.ts";
@@ -361,7 +361,10 @@ test("after cluster time has stood still, a mark gets a later end, and keeps whe
   const shop = cutOff();
   const { lastHeardAt, leavesAt, until } = shop.heldOf("cart1")!;
   const wallMs = leavesAt - (until - shop.now) + 60_000;
-  shop.ok({ kind: "expire", decisions: look(shop.registry.expiry, shop.now, { wallMs }) }, { at: wallMs });
+  shop.ok(
+    { kind: "expire", decisions: evaluate(shop.registry.expiry, shop.now, { wallMs }) },
+    { at: wallMs },
+  );
   expect(shop.heldOf("cart1")).toMatchObject({ lastHeardAt, leavesAt: leavesAt + 60_000 });
 });
 
@@ -475,7 +478,7 @@ test("a very large silent fleet is judged in parts, which together have every in
   shop.entry(...all.map((command) => anEnvelope(command)));
   shop.now += 3_000;
   shop.entry(...all.map((command) => anEnvelope(command)));
-  const parts = [0, 1, 2].map((number) => look(shop.registry.expiry, 20_000, { number }).marks);
+  const parts = [0, 1, 2].map((number) => evaluate(shop.registry.expiry, 20_000, { number }).marks);
   expect(Math.max(...parts.map(({ length }) => length))).toBeLessThan(2_500);
   expect(new Set(parts.flat().map(({ incarnation }) => incarnation)).size).toBe(all.length);
 });

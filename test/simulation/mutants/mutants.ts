@@ -311,8 +311,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a silent namespace is taken for dead",
     file: "cluster/replica/expiry/census.ts",
-    find: `wideShare = 0.4`,
-    replace: `wideShare = 2`,
+    find: `silentShare = 0.4`,
+    replace: `silentShare = 2`,
     unitTest: {
       file: "test/cluster/replica/bad-days.test.ts",
       only: "all clients are cut off",
@@ -366,8 +366,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a provider that died alone is held",
     file: "cluster/replica/expiry/census.ts",
-    find: `return isWide &&`,
-    replace: `return silent.size > 0 || isWide &&`,
+    find: `areMany && silent.size > 1`,
+    replace: `silent.size > 0 || areMany && silent.size > 1`,
     unitTest: {
       file: "test/cluster/replica/ordinary-days.test.ts",
       only: "died alone, even.*etcd",

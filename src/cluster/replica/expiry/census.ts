@@ -1,11 +1,11 @@
 /**
  * Compares a silent provider with the others of its service and of its namespace: which fell silent with it, and which
- * were heard meanwhile? One census serves one look at the deadlines. All times are cluster times.
+ * were heard meanwhile? One census serves one evaluation of the deadlines. All times are cluster times.
  */
 
 import { joinNames } from "../../../base/lib/names.ts";
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
-import type { Departure, Silence, TroubleSpan, Witness } from "../../../state/registry/data/holds.ts";
+import type { Departure, Silence, TroubleSpan, PeerFacts } from "../../../state/registry/data/holds.ts";
 import { ownHold, statusOf, type Instance } from "../../../state/registry/model.ts";
 import type { LostTime } from "./lost-time.ts";
 
@@ -13,7 +13,7 @@ import type { LostTime } from "./lost-time.ts";
 const sampleSize = 1_000;
 
 /** Above a dead zone of three, and below a lost balancer of two. */
-const wideShare = 0.4;
+const silentShare = 0.4;
 
 /** More than the few that restart at once after a crash. */
 const returnedShare = 0.2;
@@ -24,29 +24,31 @@ const togetherMs = 3_000;
 export interface ServiceCount {
   /** Those that are silent, or have been since the provider fell silent. */
   readonly interrupted: number;
-  readonly unbroken: number;
+  readonly uninterrupted: number;
   /** Since when any of the service has been heard; Infinity if none has. */
   readonly firstHeardAt: number;
 }
 
-type Place = Pick<Witness, "host" | "service">;
+type Place = Pick<PeerFacts, "host" | "service">;
 
 /** The machines of some providers. */
 export class Machines {
   readonly silent = new Set<string>();
   /** Those of `silent` that are back. */
   readonly returned = new Set<string>();
-  readonly unbroken = new Set<string>();
-  /** The services of `silent` and of `unbroken`. */
+  readonly uninterrupted = new Set<string>();
+  /** The services of `silent` and of `uninterrupted`. */
   readonly #silentServices = new Set<string>();
-  readonly #unbrokenServices = new Set<string>();
+  readonly #uninterruptedServices = new Set<string>();
 
   /** Whether the fault may be on the way to Rollcall. One machine fails by itself, and one service may shrink. */
   get haveFallenSilent(): boolean {
-    const { silent, unbroken } = this;
-    const isWide = silent.size > wideShare * (silent.size + unbroken.size);
+    const { silent, uninterrupted } = this;
+    const areMany = silent.size > silentShare * (silent.size + uninterrupted.size);
     const [service, another] = this.#silentServices;
-    return isWide && silent.size > 1 && (another !== undefined || !this.#unbrokenServices.has(service!));
+    return (
+      areMany && silent.size > 1 && (another !== undefined || !this.#uninterruptedServices.has(service!))
+    );
   }
 
   /** Whether it certainly was, because the dead do not return. */
@@ -60,9 +62,9 @@ export class Machines {
     if (isBack) this.returned.add(host);
   }
 
-  addUnbroken({ host, service }: Place): void {
-    this.unbroken.add(host);
-    this.#unbrokenServices.add(service);
+  addUninterrupted({ host, service }: Place): void {
+    this.uninterrupted.add(host);
+    this.#uninterruptedServices.add(service);
   }
 }
 
@@ -77,7 +79,7 @@ export interface NamespaceCount {
 }
 
 export class Census {
-  /** How many providers were looked at. */
+  /** How many providers were read. */
   work = 0;
   readonly #view: ExpiryView;
   readonly #lost: LostTime;
@@ -99,7 +101,7 @@ export class Census {
     // A member that has just started does not know since when a peer is back. The mark has the earlier leader's answer.
     const unknownSince = ownHold(instance) === null ? silence.heardAt : this.#now;
     return once(this.#services, `${name} ${keyOf(silence)} ${unknownSince === this.#now}`, () => {
-      const count = { interrupted: 0, unbroken: 0, firstHeardAt: Infinity };
+      const count = { interrupted: 0, uninterrupted: 0, firstHeardAt: Infinity };
       const siblings = (): Provider[] =>
         this.#view.siblings(instance, silence.isOfCheck).filter(({ speaksFor }) => speaksFor !== "nothing");
       for (const peer of this.#peersOf(name, siblings)) {
@@ -107,7 +109,7 @@ export class Census {
         const isHeard = this.#isHeard(peer, own, silence);
         if (own !== null) count.interrupted += 1;
         // An instance that gets no calls cannot stand in for a silent one.
-        else if (isHeard && statusOf(peer.instance) === "up") count.unbroken += 1;
+        else if (isHeard && statusOf(peer.instance) === "up") count.uninterrupted += 1;
         const since = peer.heardSince < 0 ? unknownSince : heardSince(peer, silence);
         if (isHeard) count.firstHeardAt = Math.min(count.firstHeardAt, since);
       }
@@ -127,8 +129,8 @@ export class Census {
       );
       const [all, connected] = [new Machines(), new Machines()];
       const missed: number[] = [];
-      const groupsOf = ({ isConnection }: Witness): Machines[] => (isConnection ? [all, connected] : [all]);
-      const addSilent = (peer: Witness, own: Silence, isBack: boolean): void => {
+      const groupsOf = ({ isConnection }: PeerFacts): Machines[] => (isConnection ? [all, connected] : [all]);
+      const addSilent = (peer: PeerFacts, own: Silence, isBack: boolean): void => {
         if (!(peer.hasRenewed || peer.isConnection) || this.#lost.failureBehind(own) !== undefined) return;
         for (const machines of groupsOf(peer)) machines.addSilent(peer, isBack);
         if (areTogether(own, silence)) missed.push(own.missedAt);
@@ -138,7 +140,7 @@ export class Census {
           addSilent(peer, own, own.endedAt <= this.#now);
         // A provider that has registered since says nothing about that time.
         else if (own === null && wasHeard(peer, silence) && peer.heardSince <= silence.missedAt)
-          for (const machines of groupsOf(peer)) machines.addUnbroken(peer);
+          for (const machines of groupsOf(peer)) machines.addUninterrupted(peer);
       }
       for (const gone of this.#departedFrom(namespace))
         if (areTogether(gone.silence, silence)) addSilent(gone, gone.silence, false);

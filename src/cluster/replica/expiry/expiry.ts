@@ -18,12 +18,12 @@ import { LeaderProposal } from "../writes/leader-proposal.ts";
 import type { Proposals } from "../writes/proposals.ts";
 import type { OwnTrouble } from "./own-trouble.ts";
 import { RecentBreaks } from "./recent-breaks.ts";
-import { look, type Look } from "./rule.ts";
+import { evaluate, type Evaluation } from "./rule.ts";
 
 /** How often lasting trouble is written to the log. */
 const noteEveryMs = 1_000;
 
-/** The pause between two looks while something is held. Looks take a fifth of the time at most. */
+/** The pause between two evaluations while something is held. They take a fifth of the time at most. */
 const pause = { msMin: 100, msMax: 2_000, workPerMs: 200 };
 
 export class Expiry {
@@ -35,12 +35,12 @@ export class Expiry {
   readonly #breaks = new RecentBreaks();
   /** Trouble that the applied state does not have yet. */
   #unnoted: readonly TroubleSpan[] = [];
-  /** The decisions of the last look that have not been proposed yet. */
+  /** The decisions of the last evaluation that have not been proposed yet. */
   #ends: End[] = [];
   #marks: Mark[] = [];
-  #looks = 0;
+  #evaluations = 0;
   #nextTickMs = 0;
-  #nextLookMs = 0;
+  #nextEvaluationMs = 0;
   #nextNoteMs = 0;
 
   constructor(
@@ -72,7 +72,7 @@ export class Expiry {
     const isCaughtUp = base.last.term === core.term;
     if (nowMs >= this.#nextTickMs) {
       this.#nextTickMs = isCaughtUp ? nowMs + settings.raft.tickMs : nowMs;
-      const seen = this.#ownTrouble.look(nowMs);
+      const seen = this.#ownTrouble.check(nowMs);
       this.#unnoted =
         isLeader && this.#mayHold ? this.#withoutNoted(seen.reduce(withSpan, this.#unnoted)) : [];
       this.#breaks.forgetOld(isLeader ? core.clusterTime(nowMs) : Infinity);
@@ -98,7 +98,7 @@ export class Expiry {
 
   #decide(now: number, nowMs: number): Command | null {
     if (this.#ends.length + this.#marks.length === 0) {
-      const found = this.#look(now, nowMs);
+      const found = this.#evaluate(now, nowMs);
       if (found !== null) [this.#ends, this.#marks] = [[...found.ends], [...found.marks]];
     }
     const ends = this.#ends.splice(0, registryLimits.expiriesPerEntry);
@@ -107,21 +107,24 @@ export class Expiry {
     return hasWork ? { kind: "expire", decisions: { ends, marks } } : null;
   }
 
-  /** Null if nothing is due, or the last look was too recent. */
-  #look(now: number, nowMs: number): Look | null {
+  /** Null if nothing is due, or the last evaluation was too recent. */
+  #evaluate(now: number, nowMs: number): Evaluation | null {
     const { registry } = this.#applier;
     const { expiry } = registry;
-    if (nowMs < this.#nextLookMs || ((registry.nextDeadline() ?? Infinity) > now && expiry.markCount === 0))
+    if (
+      nowMs < this.#nextEvaluationMs ||
+      ((registry.nextDeadline() ?? Infinity) > now && expiry.markCount === 0)
+    )
       return null;
     const troubles = this.#unnoted.reduce(withSpan, expiry.troubles);
-    const found = look(expiry, now, {
+    const found = evaluate(expiry, now, {
       troubles,
       breaks: this.#breaks,
       wallMs: this.#options.ports.clock.wallMs(),
-      number: this.#looks++,
+      number: this.#evaluations++,
     });
     const leastMs = found.keepsAny || found.ends.length === 0 ? pause.msMin : 0;
-    this.#nextLookMs = nowMs + Math.min(Math.max(leastMs, found.work / pause.workPerMs), pause.msMax);
+    this.#nextEvaluationMs = nowMs + Math.min(Math.max(leastMs, found.work / pause.workPerMs), pause.msMax);
     return found;
   }
 
@@ -129,7 +132,7 @@ export class Expiry {
   #asVersion9(now: number, nowMs: number): Command | null {
     const { registry } = this.#applier;
     if (!this.#mayHold) return (registry.nextDeadline() ?? Infinity) <= now ? { kind: "expire" } : null;
-    const found = this.#look(now, nowMs);
+    const found = this.#evaluate(now, nowMs);
     if (found === null) return null;
     // Such an entry acts on all deadlines, so the others wait for the breaks too, but not for ever.
     if (found.isAwaiting && found.ends.every(({ dueAt }) => now - dueAt < pause.msMax)) return null;

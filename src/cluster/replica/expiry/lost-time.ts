@@ -19,7 +19,7 @@ const balancerMs = 60_000;
 const goesOnMs = 2_000;
 
 export interface Delay extends Pick<Hold, "cause" | "member" | "until"> {
-  /** Its reason goes on, so the next look will find a later end. */
+  /** Its reason goes on, so the next evaluation will find a later end. */
   readonly isGrowing?: boolean;
 }
 

@@ -22,7 +22,7 @@ export function newMarks(kept: Iterable<Kept>, now: number, wallMs: number | und
   for (const { provider, hold, isGrowing } of kept) {
     const { instance, dueAt } = provider;
     const marked = ownHold(instance);
-    // A growing hold would need a new mark at every look.
+    // A growing hold would need a new mark at every evaluation.
     const latest = dueAt + longestMs;
     const shown = isGrowing ? { ...hold, until: latest, locksUntil: latest } : hold;
     const isDue =

@@ -29,7 +29,7 @@ export class OwnTrouble {
   #ledAt = 0;
   /** The cluster time at which each trouble was last seen in this term. */
   readonly #seenAt = new Map<string, number>();
-  #lookedAtMs = -Infinity;
+  #checkedAtMs = -Infinity;
   #resumedAtMs = -Infinity;
   #members: readonly NodeId[] = [];
 
@@ -41,10 +41,10 @@ export class OwnTrouble {
   }
 
   /** To be called often, on every member. Only a leader finds anything. */
-  look(nowMs: number): readonly TroubleSpan[] {
+  check(nowMs: number): readonly TroubleSpan[] {
     const { core, isLeader } = this.#driver;
-    if (nowMs - this.#lookedAtMs > slowMs) this.#resumedAtMs = nowMs;
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#checkedAtMs > slowMs) this.#resumedAtMs = nowMs;
+    this.#checkedAtMs = nowMs;
     if (core.leader === null || this.#applier.base.last.term !== core.term) return [];
     const now = core.clusterTime(nowMs);
     const [gapMs, isNewTerm] = [nowMs - this.#ledAtMs, core.term !== this.#ledInTerm];

@@ -17,8 +17,8 @@ import { newMarks, notLaterThan, type Kept } from "./marks.ts";
 import { Newcomers } from "./newcomers.ts";
 import type { RecentBreaks } from "./recent-breaks.ts";
 
-export interface Look extends Decisions {
-  /** Every hold of this look, whether it needs a new mark or not. */
+export interface Evaluation extends Decisions {
+  /** Every hold of this evaluation, whether it needs a new mark or not. */
   readonly holds: readonly Hold[];
   /** Whether any deadline has not ended. */
   readonly keepsAny: boolean;
@@ -34,12 +34,12 @@ interface Extras {
   readonly troubles?: readonly TroubleSpan[];
   readonly breaks?: RecentBreaks;
   readonly wallMs?: number;
-  /** Counts the looks. If very many deadlines have passed, each look judges another part. */
+  /** Counts the evaluations. If very many deadlines have passed, each evaluation judges another part. */
   readonly number?: number;
 }
 
 /** `now`: cluster time. */
-export function look(view: ExpiryView, now: number, extras: Extras = {}): Look {
+export function evaluate(view: ExpiryView, now: number, extras: Extras = {}): Evaluation {
   return new Rule(view, now, extras).apply();
 }
 
@@ -63,7 +63,7 @@ class Rule {
   readonly #locks: Locks;
   readonly #overdue: readonly Overdue[];
   readonly #held = new Map<Instance, Kept>();
-  /** By service: the expiries of this look, which its window does not have yet. */
+  /** By service: the expiries of this evaluation, which its window does not have yet. */
   readonly #expiries = new Map<string, number>();
   readonly #awaitedMs = new Map<string, number>();
   #newcomers: Newcomers | null = null;
@@ -81,7 +81,7 @@ class Rule {
     this.#overdue = view.overdue(now, number);
   }
 
-  apply(): Look {
+  apply(): Evaluation {
     const ready = this.#overdue.filter((due) => !this.#isAwaited(due));
     const ends = ready.flatMap((due) => this.#endOf(due) ?? []);
     return {
@@ -144,8 +144,8 @@ class Rule {
     const { instance } = provider;
     const isLetGo = silence.missedAt <= this.#view.endedAt;
     const own = this.#forOwnTrouble(one);
-    const wide = this.#forNamespace(one);
-    const delay = own.until > wide.until ? own : wide;
+    const ofNamespace = this.#forNamespace(one);
+    const delay = own.until > ofNamespace.until ? own : ofNamespace;
     const chosen = this.#now < delay.until ? delay : this.#forService(one);
     if (isLetGo || this.#now >= chosen.until || this.#isAddressTaken(one)) {
       const name = joinNames(instance.namespace, instance.service);
@@ -197,11 +197,12 @@ class Rule {
 
     const { all, connected, firstHeardAt } = this.#census.ofNamespace(instance.namespace, silence);
     // The next leader may not know who fell silent with it.
-    const wasWide = isHeldWithNamespace(instance);
+    const wasMassSilence = isHeldWithNamespace(instance);
     const isExplained = this.#lost.failureBehind(silence) !== undefined && firstHeardAt < Infinity;
-    const isWide = wasWide || (!isExplained && (all.haveFallenSilent || connected.haveFallenSilent));
+    const isMassSilence =
+      wasMassSilence || (!isExplained && (all.haveFallenSilent || connected.haveFallenSilent));
     const retriesBy = all.areReturning || connected.areReturning ? nextAttemptOf(one) : 0;
-    return until(Math.max(retriesBy, isWide ? this.#returnsBy(one) : 0));
+    return until(Math.max(retriesBy, isMassSilence ? this.#returnsBy(one) : 0));
   }
 
   /** Each voter probes a sample of the namespace before it reports a silence, and notes if most of that is silent. */
@@ -224,7 +225,8 @@ class Rule {
   /** 0 if half of its service was heard without a break. */
   #returnsBy(one: Case): number {
     const count = this.#countOf(one);
-    const isFew = count.interrupted <= mostDown(count.interrupted + count.unbroken, one.service.settings);
+    const isFew =
+      count.interrupted <= mostDown(count.interrupted + count.uninterrupted, one.service.settings);
     return isFew ? 0 : returnsBy(one, count);
   }
 

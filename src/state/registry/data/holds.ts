@@ -58,7 +58,7 @@ export interface Hearing {
 }
 
 /** What a provider is worth as evidence for others. */
-export interface Witness {
+export interface PeerFacts {
   readonly host: string;
   /** Each agent counts as a service of its own. */
   readonly service: string;
@@ -71,7 +71,7 @@ export interface Witness {
 }
 
 /** A provider that was silent when it left. Its silence ends at that time. It keeps no instance, which may be large. */
-export interface Departure extends Witness {
+export interface Departure extends PeerFacts {
   readonly namespace: string;
   readonly silence: Silence;
 }
