@@ -4,6 +4,7 @@ import { ownVersion } from "../base/config/package.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
 import { readPem } from "../base/config/text-file.ts";
 import { hostAndPort, hostOfUrl } from "../base/lib/host-and-port.ts";
+import { within } from "../base/lib/within.ts";
 import { DnsServer, type Origin } from "../base/net/dns-server.ts";
 import { isLoopback } from "../base/net/ip-address.ts";
 import type { Logger } from "../base/observability/logger.ts";
@@ -12,7 +13,7 @@ import { ConfigurationError, readConfiguration, type Configuration } from "./fil
 import { Callers } from "./forward/callers.ts";
 import type { Members } from "./forward/contract.ts";
 import { DnsForwarder } from "./forward/dns.ts";
-import { Failover, within } from "./forward/failover.ts";
+import { Failover } from "./forward/failover.ts";
 import { HttpFront } from "./forward/http.ts";
 import type { LocalRequest } from "./local/contract.ts";
 import { Machine } from "./local/machine.ts";

@@ -1,10 +1,10 @@
 /** Forwards DNS queries to the members, and gives their last answers while no member can answer (RFC 8767). */
 
 import { decode } from "dns-packet";
+import { within } from "../../base/lib/within.ts";
 import { isQuery, type Origin } from "../../base/net/dns-server.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import { NoResponse, type Members } from "./contract.ts";
-import { within } from "./failover.ts";
 
 /** RFC 1035, 4.1.1. */
 const codes = { done: 0, malformed: 1, failed: 2, unknownName: 3, notImplemented: 4, refused: 5 } as const;

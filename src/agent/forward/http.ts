@@ -5,6 +5,7 @@ import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type Serv
 import type { AddressInfo } from "node:net";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { HostAndPort } from "../../base/lib/host-and-port.ts";
+import { within } from "../../base/lib/within.ts";
 import { tokenIn } from "../../base/net/authorization.ts";
 import { Connections } from "../../base/net/connections.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
@@ -15,7 +16,6 @@ import { browserOf, refuseForeignPages } from "../../serving/listeners/http/brow
 import type { LocalRequest, LocalResponse } from "../local/contract.ts";
 import type { Callers } from "./callers.ts";
 import { NoResponse, type MemberRequest, type Members } from "./contract.ts";
-import { within } from "./failover.ts";
 
 interface HttpOptions {
   readonly members: Members;

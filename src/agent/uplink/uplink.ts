@@ -5,9 +5,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { agentHeader, agentTtlMs, heartbeatPauseMs, type Inventory } from "../../base/lib/agent-protocol.ts";
+import { within } from "../../base/lib/within.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import type { MemberRequest, MemberResponse, Members } from "../forward/contract.ts";
-import { within } from "../forward/failover.ts";
 import { isStale } from "../forward/member.ts";
 import type { LocalView } from "../local/contract.ts";
 import { Ledger, type Registration } from "./ledger.ts";
