@@ -7,7 +7,7 @@ export type Death = "killed" | "vanished";
 
 /** Times count from the death, and are infinite until the event has happened. */
 export interface Dead {
-  readonly protocol: Pick<Protocol, "ttlMs" | "lingerMs" | "refusalMs" | "pollMs">;
+  readonly protocol: Pick<Protocol, "ttlMs" | "lingerMs" | "refusalMs" | "hasTtlCheck" | "pollMs">;
   readonly death: Death;
   /** Until a living instance of its service was listed. */
   serviceHeardAfterMs: number;
@@ -25,9 +25,9 @@ function usualMs({ protocol: { ttlMs, lingerMs, refusalMs }, death }: Dead): num
 /** It died alone, or only another namespace has trouble, or at least half of its service was heard all along. */
 export const usual: Bound = (dead) => usualMs(dead) + 2_000;
 
-/** One member failed, and the provider used that member. */
-export const withMember: Bound = ({ protocol: { ttlMs, lingerMs } }) =>
-  lingerMs === undefined ? 2 * ttlMs : 30_000;
+/** One member failed, and the provider used that member. A TTL check waits 2 s more, to see whether the member is back. */
+export const withMember: Bound = ({ protocol: { ttlMs, lingerMs, hasTtlCheck } }) =>
+  lingerMs === undefined ? 2 * ttlMs + (hasTtlCheck ? 2_000 : 0) : 30_000;
 
 /** The cluster pauses for `pauseMs` after each `runMs`. The provider gets the time that was lost. */
 export function withPauses(pauseMs: number, runMs: number): Bound {

@@ -57,6 +57,7 @@ export const consulHttp: Protocol = {
 export const consulTtl: Protocol = {
   title: "Consul TTL",
   hasNamespaces: true,
+  hasTtlCheck: true,
   ttlMs: 30_000,
   consume,
   async provide(site, provider) {

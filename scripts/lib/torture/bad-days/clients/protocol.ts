@@ -52,6 +52,8 @@ export interface Protocol {
   readonly lingerMs?: number;
   /** The usual time after a kill, if the members probe a provider. */
   readonly refusalMs?: number;
+  /** It lives by the heartbeats of a TTL check. */
+  readonly hasTtlCheck?: boolean;
   /** How often a consumer asks, if it gets no pushes. */
   readonly pollMs?: number;
   /** Neither promise has to resolve. A rejection ends the day with an error, unless the provider has died. */
