@@ -4,7 +4,7 @@ import { ownVersion } from "../base/config/package.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
 import { readPem } from "../base/config/text-file.ts";
 import { hostAndPort, hostOfUrl } from "../base/lib/host-and-port.ts";
-import { within } from "../base/lib/within.ts";
+import { within } from "../cluster/runtime/node-runtime.ts";
 import { DnsServer, type Origin } from "../base/net/dns-server.ts";
 import { isLoopback } from "../base/net/ip-address.ts";
 import type { Logger } from "../base/observability/logger.ts";
@@ -50,7 +50,7 @@ export async function runAgent(flags: AgentFlags): Promise<void> {
 async function start(flags: AgentFlags, log: Logger) {
   const configuration = readFiles(flags);
   const { settings } = configuration;
-  const { nodeName, dataDir, token, ...setup } = setupOf(flags, settings);
+  const { nodeName, dataDir, ...setup } = setupOf(flags, settings);
   for (const warning of setup.warnings) log.warn({}, warning);
   const members = new Failover(shuffled(flags.server), log);
   const callers = new Callers(flags.clientNetworks ?? []);
@@ -67,13 +67,7 @@ async function start(flags: AgentFlags, log: Logger) {
 
   // The ports open first, so that a second agent on this machine ends before it touches the data folder or the node.
   const wired = Promise.withResolvers<void>();
-  const handleLocally = async (request: LocalRequest) => {
-    await wired.promise;
-    const response = await machine.handle(request);
-    // A program may look its service up right after it has registered.
-    if (response?.status === 200 && request.method === "PUT") await uplink.settled();
-    return response;
-  };
+  const handleLocally = (request: LocalRequest) => wired.promise.then(() => machine.handle(request, uplink));
   const forwarding: Members = { send: (request) => wired.promise.then(() => uplink.forward(request)) };
   const dns = new DnsForwarder(forwarding, log);
   const respond = (message: Buffer, from: Origin) =>
@@ -96,7 +90,7 @@ async function start(flags: AgentFlags, log: Logger) {
       ...common,
       configuration,
       node: nodeName,
-      agentToken: token,
+      flagToken: flags.token,
       onReload,
     },
     runner,
@@ -106,7 +100,6 @@ async function start(flags: AgentFlags, log: Logger) {
     ...common,
     local: machine.state,
     node,
-    token,
     version: ownVersion(),
     failsOver: flags.server.length > 1,
   });
@@ -120,7 +113,7 @@ async function start(flags: AgentFlags, log: Logger) {
 
   return {
     askedToLeave: machine.askedToLeave,
-    reload: () => machine.reload(),
+    reload: async () => (await machine.reload()) ?? uplink.recheck(),
     stop: async () => {
       await Promise.all([uplink.stop(), machine.stop(), ...listeners.map((one) => one.close())]);
       members.close();

@@ -33,7 +33,6 @@ export interface Setup {
   readonly http: readonly HostAndPort[];
   readonly dns: readonly HostAndPort[];
   readonly dataDir: string | null;
-  readonly token: string;
   readonly caFile: string | null;
   readonly warnings: readonly string[];
 }
@@ -62,7 +61,7 @@ export function setupOf(flags: AgentFlags, settings: Settings): Setup {
   const plain = flags.server.filter((url) => url.startsWith("http:"));
   if (settings.requiresTls && plain.length > 0)
     problems.add(`The files ask for TLS to the servers, but --server has ${plain[0]}. Use https://.`);
-  const token = flags.token || settings.agentToken || settings.defaultToken || "";
+  const token = agentTokenOf(flags.token, settings);
   if (/[^ -~]/.test([token, settings.defaultToken, settings.dnsToken].join("")))
     problems.add("A token has a character that is not printable ASCII.");
   const nodeName = flags.node || settings.nodeName || hostname();
@@ -88,9 +87,13 @@ export function setupOf(flags: AgentFlags, settings: Settings): Setup {
     http,
     dns,
     dataDir,
-    token,
     // A validation may have no servers.
     caFile: plain.length > 0 && plain.length === flags.server.length ? null : caFile,
     warnings,
   };
+}
+
+/** Empty for none. */
+export function agentTokenOf(flagToken: string | undefined, settings: Settings): string {
+  return flagToken || settings.agentToken || settings.defaultToken || "";
 }

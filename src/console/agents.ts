@@ -23,7 +23,7 @@ export function useAgents(): ReadonlyMap<string, AgentState> {
   return new Map(agents.map((agent) => [machineOf(agent.host), agent]));
 }
 
-export function signOfAgent({ state, refused }: AgentState): Sign {
+export function signOfAgent({ state, refused, isTokenRefused }: AgentState): Sign {
   if (state === "down") return "gone";
-  return state === "silent" || refused > 0 ? "suspect" : "up";
+  return state === "silent" || refused > 0 || isTokenRefused ? "suspect" : "up";
 }

@@ -166,6 +166,17 @@ export class AdmittedCaller implements Caller {
     return new AdmittedCaller(this.#host, this.core.own.request, identity, this.#policy, null);
   }
 
+  onBehalfOf(name: string | null): Caller {
+    const token = name === null ? null : accessTokenOf({ name, grants: [] }, { digest: "", expiresAt: null });
+    return new AdmittedCaller(
+      this.#host,
+      this.request,
+      { token, rights: this.rights },
+      this.#policy,
+      this.#slot,
+    );
+  }
+
   addLogin(command: AddLogin, limits?: WriteLimits): Promise<SuccessOf<"addLogin">> {
     const token = accessTokenOf({ name: command.token, grants: [] }, { ...command, expiresAt: 0 });
     const person = new AdmittedCaller(

@@ -95,6 +95,8 @@ export interface Caller extends Identity {
   readonly unrestricted: Caller;
   /** Like `core.own`, for writes after the request has ended. What it stores counts for this caller's token. */
   readonly lasting: Caller;
+  /** The same caller, whose writes count for this token, or for none. */
+  onBehalfOf(token: string | null): Caller;
   /** Stores a login in the name of its person, and checks no right. The linter keeps it out of handlers. */
   addLogin(command: AddLogin, limits?: WriteLimits): Promise<SuccessOf<"addLogin">>;
 

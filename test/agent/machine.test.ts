@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } 
 import { expect, onTestFinished, test } from "vitest";
 import { readConfiguration } from "../../src/agent/files/folder.ts";
 import type { MemberRequest } from "../../src/agent/forward/contract.ts";
+import type { LocalUplink } from "../../src/agent/local/call.ts";
 import type { Result } from "../../src/agent/local/check.ts";
 import { Machine } from "../../src/agent/local/machine.ts";
 import { grantsOf, type Grant } from "../../src/base/lib/access-token.ts";
@@ -19,6 +20,14 @@ const probed = (more = {}) => ({
   service: { name: "db", check: { tcp: "localhost:1", interval: "10s", ...more } },
 });
 const web = { Name: "web", Check: { TTL: "20s" } };
+
+/** `consent.test.ts` has the real uplink. */
+const consenting: LocalUplink = {
+  propose: (prepare) => Promise.resolve(prepare().apply()),
+  settled: () => Promise.resolve(),
+  recheck: () => Promise.resolve(),
+  problems: () => [],
+};
 
 async function start(files: Files = {}, isOpen = false) {
   const [folder, dataDir, clock] = [folderWith(files), folderWith(), new HandClock()];
@@ -54,7 +63,7 @@ async function start(files: Files = {}, isOpen = false) {
     const configuration = readConfiguration({ paths: [folder], allowsScripts: true });
     const log = { ...silentLogger, warn: record, error: record };
     return Machine.start(
-      { configuration, dataDir, node: "n1", agentToken: "admin", members: { send }, log },
+      { configuration, dataDir, node: "n1", flagToken: "admin", members: { send }, log },
       { time: clock, run, sinceOutageMs: () => (world.cluster === "there" ? Infinity : 0) },
     );
   };
@@ -64,15 +73,19 @@ async function start(files: Files = {}, isOpen = false) {
   const ask = async (method: string, path: string, token = "admin", body = {}) => {
     const url = new URL(`http://localhost/v1/agent/${path}`);
     const { signal } = new AbortController();
-    return (await machine.handle({
-      method,
-      path: url.pathname,
-      query: url.searchParams,
-      headers: {},
-      token,
-      body: Buffer.from(JSON.stringify(body)),
-      signal,
-    }))!;
+    return (await machine.handle(
+      {
+        method,
+        path: url.pathname,
+        query: url.searchParams,
+        headers: {},
+        token,
+        hasShownToken: true,
+        body: Buffer.from(JSON.stringify(body)),
+        signal,
+      },
+      consenting,
+    ))!;
   };
   return {
     folder,

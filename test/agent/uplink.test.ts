@@ -234,7 +234,7 @@ test("an operator's drain outlasts the agent's maintenance mode, a new definitio
   const { start, statuses, drain, member, read } = await site();
   const agent = await start();
   drain();
-  const maintenance = { reason: "repair", token: "admin" };
+  const maintenance = { reason: "repair" };
   agent.change({ services: [shopWeb, payWeb].map((one) => ({ ...one, maintenance })) });
   await soon(() => read("/health/checks/pay-web")).toMatchObject([{ Type: "maintenance", Notes: "repair" }]);
   agent.change({ services: [aService("shop-web", "shop", { Port: 81 }), payWeb] });
@@ -332,7 +332,7 @@ test("an agent does not decide about an instance that only has its name as a hos
   const { start, member, statuses } = await site();
   const declared = { ...declarationDefaults, host: "Web-1", port: 1 };
   member.commit({ kind: "register", ...shopKey, declared, session: null, ifAbsent: false, ifRevision: null });
-  await (await start({ token: "pay", services: [], maintenance: { reason: "", token: "" } })).kill();
+  await (await start({ token: "pay", services: [], maintenance: { reason: "" } })).kill();
   member.advance(7_000);
   expect(statuses()).toEqual(["shop-web up"]);
 });

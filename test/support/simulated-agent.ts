@@ -9,7 +9,6 @@ import type { Logger } from "../../src/base/observability/logger.ts";
 export interface Simulated extends Partial<LocalSnapshot> {
   readonly name: string;
   readonly address: string;
-  readonly token?: string;
   readonly dataDir?: string | null;
   /** In place of the real failover. */
   readonly wire?: Pick<Failover, "send" | "close">;
@@ -29,13 +28,10 @@ export class SimulatedAgent {
   #listener = (): void => {};
 
   /** `urls`: the members' Consul ports. */
-  constructor(
-    urls: readonly string[],
-    { name, address, token = "", dataDir = null, wire, ...local }: Simulated,
-  ) {
+  constructor(urls: readonly string[], { name, address, dataDir = null, wire, ...local }: Simulated) {
     const warn = (...parts: unknown[]): void => void this.warnings.push(JSON.stringify(parts));
     const log = { info: () => {}, warn } as unknown as Logger;
-    this.#snapshot = { services: [], checks: [], maintenance: null, ...local };
+    this.#snapshot = { services: [], checks: [], maintenance: null, token: "", ...local };
     this.#members = wire ?? new Failover(urls, log);
     const send = (request: MemberRequest) => {
       if (this.isCutOff) return Promise.reject(new Error("cut off"));
@@ -51,7 +47,6 @@ export class SimulatedAgent {
       failsOver: urls.length > 1,
       local: { snapshot: () => this.#snapshot, onChange: (listener) => void (this.#listener = listener) },
       node: { name, address, meta: { rack: "7" } },
-      token,
       dataDir,
       version: "1.2.3",
       log,

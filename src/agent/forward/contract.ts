@@ -30,5 +30,10 @@ export interface Members {
   send(request: MemberRequest): Promise<MemberResponse>;
 }
 
+/** A removed token that keeps trying gets 429. So does a valid one at its rate limit, which is not refused for good. */
+export function isForbidden({ status, body }: MemberResponse): boolean {
+  return status === 403 || (status === 429 && body.includes("wrong tokens"));
+}
+
 /** No member has responded, or the request was aborted. */
 export class NoResponse extends Error {}

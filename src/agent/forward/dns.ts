@@ -1,7 +1,7 @@
 /** Forwards DNS queries to the members, and gives their last answers while no member can answer (RFC 8767). */
 
 import { decode } from "dns-packet";
-import { within } from "../../base/lib/within.ts";
+import { within } from "../../cluster/runtime/node-runtime.ts";
 import { isQuery, type Origin } from "../../base/net/dns-server.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import { NoResponse, type Members } from "./contract.ts";

@@ -1,7 +1,7 @@
 /** Sends a request to the chosen member, and goes on at another one when that is safe. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { within } from "../../base/lib/within.ts";
+import { within } from "../../cluster/runtime/node-runtime.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import { NoResponse, type MemberRequest, type MemberResponse, type Members } from "./contract.ts";
 import { freshProbeMs, MemberChoice } from "./member-choice.ts";

@@ -3,9 +3,10 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { nodeHeader } from "../../base/lib/agent-protocol.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { HostAndPort } from "../../base/lib/host-and-port.ts";
-import { within } from "../../base/lib/within.ts";
+import { within } from "../../cluster/runtime/node-runtime.ts";
 import { tokenIn } from "../../base/net/authorization.ts";
 import { Connections } from "../../base/net/connections.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
@@ -149,7 +150,8 @@ export class HttpFront {
     });
     if (!Buffer.isBuffer(body)) return body;
     const token = shown ?? callers.httpToken;
-    const local = await handleLocally({ method, path, query, headers, token, body, signal });
+    const hasShownToken = shown !== null;
+    const local = await handleLocally({ method, path, query, headers, token, hasShownToken, body, signal });
     if (local !== null) return local;
 
     const passed = Object.fromEntries(Object.entries(headers).filter(([name]) => passedHeaders.has(name)));
@@ -157,7 +159,7 @@ export class HttpFront {
       method,
       ...((isRead(method) && asBlockingQuery(path, query)) || { path: url }),
       token,
-      headers: { ...passed, "x-rollcall-node": encodeURIComponent(nodeName) },
+      headers: { ...passed, [nodeHeader]: encodeURIComponent(nodeName) },
       ...(body.length > 0 && { body }),
       isRepeatable: isRead(method) || (path === "/v1/txn" && onlyReads(body)),
       signal,

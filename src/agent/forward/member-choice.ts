@@ -3,7 +3,7 @@
  * forth. An agent without open requests probes no member.
  */
 
-import { within } from "../../base/lib/within.ts";
+import { within } from "../../cluster/runtime/node-runtime.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import { healths, lateMs, Member } from "./member.ts";
 

@@ -5,16 +5,21 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import {
   allServices,
+  clusterResource,
   resourceInWords,
   serviceResource,
   type Resource,
   type Rights,
 } from "../../serving/rights.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
+import type { Uplink } from "../uplink/uplink.ts";
 import type { Check } from "./check.ts";
 import type { LocalRequest, LocalResponse } from "./contract.ts";
 import type { LocalState, Service } from "./state.ts";
 import type { Tokens } from "./tokens.ts";
+
+/** What the local API needs of the uplink. */
+export type LocalUplink = Pick<Uplink, "propose" | "settled" | "recheck" | "problems">;
 
 export interface Call extends LocalRequest {
   /** The rest of the path, decoded. */
@@ -22,6 +27,7 @@ export interface Call extends LocalRequest {
   readonly rights: Rights;
   readonly state: LocalState;
   readonly tokens: Tokens;
+  readonly uplink: LocalUplink;
   readonly node: string;
   readonly datacenter: string;
 }
@@ -34,6 +40,19 @@ export function must({ rights }: Call, right: AccessRight, resource: Resource): 
       "forbidden",
       `Permission denied: the token lacks the \`${right}\` right on ${resourceInWords(resource)}`,
     );
+}
+
+/**
+ * For maintenance of the node, a reload and a stop. The token that owns the node may do these, but only if the caller
+ * has sent it: the agent's token may also be the default for every program on the machine.
+ */
+export function mustOwnMachine({ token, hasShownToken, rights, state, tokens }: Call): void {
+  const isOwner = token === state.agentToken || tokens.known(token)?.verdict.ownsNode === true;
+  if ((isOwner && hasShownToken) || rights.may("operate", clusterResource)) return;
+  throw new RollcallError(
+    "forbidden",
+    "Permission denied: send the token of this machine's agent, or one with the `operate` right on the cluster",
+  );
 }
 
 /** While the namespace is not known, only a grant on all namespaces covers the service. */

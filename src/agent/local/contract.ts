@@ -20,12 +20,11 @@ export interface ServiceBody {
   readonly SocketPath?: string;
 }
 
-/** Each `token` in this file is the one to send to the members. Empty means none, and never the agent's own. */
 export interface Maintenance {
   readonly reason: string;
-  readonly token: string;
 }
 
+/** Each `token` of a service or a check is the one to send to the members. Empty means none, and never the agent's own. */
 export interface LocalService {
   readonly body: ServiceBody;
   readonly token: string;
@@ -52,6 +51,34 @@ export interface LocalSnapshot {
   readonly checks: readonly LocalCheck[];
   /** Of the node. */
   readonly maintenance: Maintenance | null;
+  /** The agent's own. */
+  readonly token: string;
+}
+
+/** The node, a service with its checks, or a check of the node. */
+export interface Subject {
+  readonly kind: "node" | "service" | "check";
+  readonly id: string;
+}
+
+/** A write that the members may refuse. */
+export interface Change {
+  readonly subject: Subject;
+  /** It changes only the maintenance or the checks of a service. */
+  readonly isAmendment: boolean;
+  /** The snapshot as it would be after `apply`. */
+  preview(snapshot: LocalSnapshot): LocalSnapshot;
+  apply(): void;
+}
+
+/** Checks a write against the present state, or throws. It is called again whenever the state may have changed. */
+export type Prepare = () => Change;
+
+/** A reason why consumers may not see what the agent reports. */
+export interface Problem extends Subject {
+  readonly reason: string;
+  /** False while the members cannot be asked. */
+  readonly isRefusal: boolean;
 }
 
 export interface LocalView {
@@ -68,6 +95,8 @@ export interface LocalRequest {
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   /** The caller's, or `acl.tokens.default`. Empty for none. */
   readonly token: string;
+  /** False if the caller has sent none. */
+  readonly hasShownToken: boolean;
   readonly body: Buffer;
   /** Aborts when the caller has gone. */
   readonly signal: AbortSignal;

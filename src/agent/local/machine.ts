@@ -5,15 +5,16 @@ import { isDeepStrictEqual } from "node:util";
 import { RollcallError, type ErrorCode } from "../../base/lib/errors.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import { every } from "../../cluster/runtime/node-runtime.ts";
-import { allServices, clusterResource } from "../../serving/rights.ts";
+import { allServices } from "../../serving/rights.ts";
 import type { Settings } from "../files/contract.ts";
 import { readConfiguration, type Configuration } from "../files/folder.ts";
 import { pathOf } from "../files/settings.ts";
 import { Fault } from "../files/tree.ts";
 import type { Members } from "../forward/contract.ts";
-import { must, plain, type Call } from "./call.ts";
+import { agentTokenOf } from "../setup.ts";
+import { mustOwnMachine, plain, type Call, type LocalUplink } from "./call.ts";
 import type { Runner } from "./check.ts";
-import type { LocalRequest, LocalResponse } from "./contract.ts";
+import type { LocalRequest, LocalResponse, Prepare, Problem } from "./contract.ts";
 import * as reads from "./reads.ts";
 import { realRunner } from "./runner.ts";
 import { hasLongTtl, StateFile } from "./state-file.ts";
@@ -26,8 +27,8 @@ export interface MachineOptions {
   /** Null keeps nothing over a restart. */
   readonly dataDir: string | null;
   readonly node: string;
-  /** Only for definitions in files that have no other token. */
-  readonly agentToken: string;
+  /** The agent's token from `--token`. It wins over the files. */
+  readonly flagToken: string | undefined;
   readonly members: Pick<Members, "send">;
   readonly log: Logger;
   /** For the tokens of callers, and the CA. If it throws, the reload is refused. */
@@ -46,6 +47,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
 };
 const reloadable: readonly (keyof Settings)[] = [
   "allowsScripts",
+  "agentToken",
   "fileToken",
   "defaultToken",
   "dnsToken",
@@ -68,11 +70,11 @@ export class Machine {
 
   /** A path that ends in a slash is followed by an id. */
   readonly #routes: readonly (readonly [method: string, path: string, Handler])[] = [
-    ["PUT", "service/register", this.#durable(writes.register)],
+    ["PUT", "service/register", this.#proposed(writes.register)],
     ["PUT", "service/deregister/", this.#durable(writes.deregister)],
-    ["PUT", "service/maintenance/", this.#durable(writes.maintainService)],
-    ["PUT", "maintenance", this.#durable(writes.maintainNode)],
-    ["PUT", "check/register", this.#durable(writes.registerCheck)],
+    ["PUT", "service/maintenance/", this.#proposed(writes.maintainService)],
+    ["PUT", "maintenance", this.#proposed(writes.maintainNode)],
+    ["PUT", "check/register", this.#proposed(writes.registerCheck)],
     ["PUT", "check/deregister/", this.#durable(writes.deregisterCheck)],
     ["PUT", "check/pass/", this.#heartbeat((call) => writes.report(call, "passing"))],
     ["PUT", "check/warn/", this.#heartbeat((call) => writes.report(call, "warning"))],
@@ -81,6 +83,7 @@ export class Machine {
     ["PUT", "reload", (call) => this.#reloadFor(call)],
     ["PUT", "leave", (call) => this.#leaveFor(call)],
     ["GET", "services", reads.services],
+    ["GET", "problems", reads.problems],
     ["GET", "checks", reads.checks],
     ["GET", "service/", reads.service],
     ["GET", "health/service/id/", reads.healthById],
@@ -103,7 +106,7 @@ export class Machine {
     const { dataDir, members, log } = options;
     this.#options = options;
     this.state = new LocalState(runner, log);
-    this.#tokens = new Tokens(members, runner.time);
+    this.#tokens = new Tokens(members, options.node, runner.time);
     this.#file = dataDir === null ? null : new StateFile(dataDir, this.state, this.#tokens, log);
   }
 
@@ -113,7 +116,7 @@ export class Machine {
   }
 
   /** Null for a request that is for the members. */
-  async handle(request: LocalRequest): Promise<LocalResponse | null> {
+  async handle(request: LocalRequest, uplink: LocalUplink): Promise<LocalResponse | null> {
     const rest = /^\/v1\/agent\/(.*)/s.exec(request.path)?.[1];
     if (rest === undefined) return null;
     const route = this.#routes.find(([, path]) =>
@@ -132,15 +135,19 @@ export class Machine {
       const rights = await this.#tokens.rightsOf(request.token);
       if (this.#isStopped) return plain(500, "The agent is stopping");
       const datacenter = this.#tokens.known(request.token)?.verdict.datacenter ?? "";
-      return await handle({
+      const response = await handle({
         ...request,
         id: unescape(rest.slice(path.length)),
         rights,
         state: this.state,
         tokens: this.#tokens,
+        uplink,
         node,
         datacenter,
       });
+      // A program may look its service up right after it has changed it.
+      if (method === "PUT" && response.status === 200) await uplink.settled();
+      return response;
     } catch (error) {
       if (error instanceof Fault) return plain(400, error.message);
       if (!(error instanceof RollcallError)) throw error;
@@ -168,6 +175,8 @@ export class Machine {
     );
     if (changed.length > 0)
       log.warn({ settings: changed.map(pathOf).join(", ") }, "these changes need a restart of the agent");
+    if (this.#options.flagToken && next.settings.agentToken !== this.#loaded?.settings.agentToken)
+      log.warn({}, "acl.tokens.agent has changed, but --token or ROLLCALL_TOKEN wins over it");
     this.#load(next);
     this.#upkeep();
     await this.#file?.save();
@@ -183,18 +192,18 @@ export class Machine {
   }
 
   #load(configuration: Configuration): void {
-    const { agentToken, log } = this.#options;
+    const { flagToken, log } = this.#options;
     const { files, services, checks, notes, settings } = configuration;
     for (const note of notes) if (!this.#loaded?.notes.includes(note)) log.warn({}, note);
     this.#loaded = configuration;
     this.#tokens.deniesWhileAway = settings.downPolicy === "deny";
-    this.state.load(configuration, agentToken);
+    this.state.load(configuration, agentTokenOf(flagToken, settings));
     const usual = ["", settings.defaultToken ?? ""];
-    if (this.#file !== null) this.#file.usualTokens = usual;
+    if (this.#file !== null) this.#file.usualTokens = [...usual, this.state.agentToken];
     const ofFiles = [...this.state.services.values(), ...this.state.checks.values()].filter(
       ({ source }) => source === "file",
     );
-    this.#unasked = new Set([...usual, ...ofFiles.map(({ token }) => token)]);
+    this.#unasked = new Set([...usual, this.state.agentToken, ...ofFiles.map(({ token }) => token)]);
     log.info(
       { files: files.length, services: services.length, checks: checks.length },
       "configuration loaded",
@@ -221,9 +230,18 @@ export class Machine {
     this.#unasked.delete(token);
   }
 
-  #durable(write: (call: Call) => void): Handler {
+  #proposed(write: (call: Call) => Prepare): Handler {
+    return this.#durable((call) => {
+      const prepare = write(call);
+      // What the agent can refuse by itself does not wait in line.
+      prepare();
+      return call.uplink.propose(prepare);
+    });
+  }
+
+  #durable(write: (call: Call) => void | Promise<void>): Handler {
     return async (call) => {
-      write(call);
+      await write(call);
       await this.#file?.save();
       return done;
     };
@@ -239,14 +257,25 @@ export class Machine {
   }
 
   #leaveFor(call: Call): LocalResponse {
-    must(call, "operate", clusterResource);
+    mustOwnMachine(call);
     this.#leave.resolve("consul leave");
     return done;
   }
 
   async #reloadFor(call: Call): Promise<LocalResponse> {
-    must(call, "operate", clusterResource);
+    mustOwnMachine(call);
     const faults = await this.reload();
-    return faults === null ? done : plain(500, `Failed to reload, so nothing has changed:\n${faults}`);
+    if (faults !== null) return plain(500, `Failed to reload, so nothing has changed:\n${faults}`);
+    await call.uplink.recheck();
+    const refused = call.uplink.problems().filter((one) => one.isRefusal && this.#isOfFiles(one));
+    const lines = refused.map(({ kind, id, reason }) => `\n${kind} ${id}: ${reason}`);
+    return lines.length === 0
+      ? done
+      : plain(500, `The files are loaded, but the members refuse:${lines.join("")}`);
+  }
+
+  #isOfFiles({ kind, id }: Problem): boolean {
+    const { services, checks } = this.state;
+    return kind === "node" || (kind === "service" ? services : checks).get(id)?.source === "file";
   }
 }

@@ -28,6 +28,21 @@ export async function checks(call: Call): Promise<LocalResponse> {
   return json(call, 200, Object.fromEntries(kept.map((one) => [one.CheckID, one])));
 }
 
+/** Not a route of Consul. It is empty while consumers see what this agent reports. */
+export function problems(call: Call): LocalResponse {
+  if (!call.rights.has("read", "services")) must(call, "read", nodesResource);
+  const shown = call.uplink.problems().filter(({ kind, id }) => {
+    const service = kind === "service" ? call.state.services.get(id) : undefined;
+    // A problem of the node concerns every service on it.
+    return kind === "node" || call.rights.may("read", service ? resourceOf(call, service) : nodesResource);
+  });
+  return json(
+    call,
+    200,
+    shown.map(({ kind, id, reason }) => ({ Kind: kind, ID: id, Reason: reason })),
+  );
+}
+
 /** A client that sends the hash of the present definition waits until the definition changes. */
 export async function service(call: Call): Promise<LocalResponse> {
   const { state, id, query, signal } = call;

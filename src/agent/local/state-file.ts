@@ -27,7 +27,7 @@ const readStored = object({
   boot: text,
   services: list(readService),
   checks: list(readCheck),
-  maintenance: list(object({ serviceId: text, reason: text, token: text })),
+  maintenance: list(object({ serviceId: text, reason: text })),
   results: list(
     object({
       id: text,

@@ -3,6 +3,7 @@
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import type { CheckStatus } from "../../state/registry/checks.ts";
+import { registryLimits } from "../../state/registry/limits.ts";
 import {
   faultOfChecks,
   machineLimits,
@@ -12,7 +13,7 @@ import {
 import type { Configuration } from "../files/folder.ts";
 import type { Source } from "../files/readers.ts";
 import { Check, type CheckOwner, type Runner } from "./check.ts";
-import type { LocalService, LocalSnapshot, LocalView, Maintenance } from "./contract.ts";
+import type { Change, LocalCheck, LocalService, LocalSnapshot, LocalView, Maintenance } from "./contract.ts";
 
 export interface Service extends LocalService {
   readonly source: Source;
@@ -21,10 +22,13 @@ export interface Service extends LocalService {
 export class LocalState implements LocalView, CheckOwner {
   readonly #services = new Map<string, Service>();
   readonly #checks = new Map<string, Check>();
+  /** The same checks, by the id of their service. */
+  readonly #checksByService = new Map<string, Set<Check>>();
   readonly #listeners = new Set<() => void>();
   readonly #runner: Runner;
   readonly #log: Logger;
   #maintenance: Maintenance | null = null;
+  #agentToken = "";
 
   constructor(runner: Runner, log: Logger) {
     this.#runner = runner;
@@ -39,9 +43,13 @@ export class LocalState implements LocalView, CheckOwner {
     return this.#checks;
   }
 
+  get agentToken(): string {
+    return this.#agentToken;
+  }
+
   /** Here and below, an empty id means the node. */
   checksOf(serviceId: string): Check[] {
-    return [...this.#checks.values()].filter((check) => check.serviceId === serviceId);
+    return [...(this.#checksByService.get(serviceId) ?? [])];
   }
 
   maintenanceOf(serviceId: string): Maintenance | null {
@@ -49,11 +57,12 @@ export class LocalState implements LocalView, CheckOwner {
   }
 
   snapshot(): LocalSnapshot {
-    const checks = [...this.#checks.values()].map(({ defined, serviceId, token, status, sharedOutput }) => {
-      const { id, name, notes, kind } = defined.definition;
-      return { id, name, notes, serviceId, type: kind, token, status, output: sharedOutput };
-    });
-    return { services: [...this.#services.values()], checks, maintenance: this.#maintenance };
+    return {
+      services: [...this.#services.values()],
+      checks: [...this.#checks.values()].map((check) => localCheck(check.defined, check)),
+      maintenance: this.#maintenance,
+      token: this.#agentToken,
+    };
   }
 
   /** Returns how to stop listening. */
@@ -64,6 +73,7 @@ export class LocalState implements LocalView, CheckOwner {
 
   /** Replaces all that came from files, in one step. As in Consul, a file wins over a request with the same id. */
   load({ services, checks, settings }: Configuration, agentToken: string): void {
+    this.#agentToken = agentToken;
     const serviceIds = new Set(services.map(({ body }) => body.ID));
     const checkIds = new Set(checks.map(({ fields }) => fields.ID));
     for (const [id, { source }] of this.#services)
@@ -83,23 +93,60 @@ export class LocalState implements LocalView, CheckOwner {
     this.#announce();
   }
 
-  /** Other checks of the service stay, unless `isReplacing`. Throws at a limit, and then changes nothing. */
-  register(service: DefinedService, isReplacing: boolean): void {
-    const { body, checks, token } = service;
+  /** Other checks of the service stay, unless `isReplacing`. Throws at a limit. */
+  registration(service: DefinedService, isReplacing: boolean): Change {
+    const { body, token } = service;
+    const checks = service.checks.map((check) => withToken(check, token));
     const others = this.checksOf(body.ID).filter(({ id }) => !checks.some(({ fields }) => fields.ID === id));
+    const dropped = isReplacing ? others : [];
     this.#mustFit([...(isReplacing ? [] : others.map(({ defined }) => defined)), ...checks], body);
-    if (isReplacing) for (const check of others) this.#dropCheck(check);
-    this.#putService(service, "request");
-    for (const check of checks) this.#putCheck(withToken(check, token), "request");
-    this.#announce();
+    return {
+      subject: { kind: "service", id: body.ID },
+      isAmendment: false,
+      preview: (snapshot) =>
+        withService(this.#withChecks(snapshot, checks, dropped), {
+          body,
+          token,
+          maintenance: this.maintenanceOf(body.ID),
+        }),
+      apply: () => {
+        for (const check of dropped) this.#dropCheck(check);
+        this.#putService(service, "request");
+        for (const check of checks) this.#putCheck(check, "request");
+        this.#announce();
+      },
+    };
   }
 
   /** Its service must exist. Throws at a limit. */
-  registerCheck(check: DefinedCheck, token: string): void {
-    const others = this.checksOf(check.fields.ServiceID).filter(({ id }) => id !== check.fields.ID);
+  checkRegistration(given: DefinedCheck, token: string): Change {
+    const check = withToken(given, token);
+    const { ID, ServiceID } = check.fields;
+    const others = this.checksOf(ServiceID).filter(({ id }) => id !== ID);
     this.#mustFit([...others.map(({ defined }) => defined), check]);
-    this.#putCheck(withToken(check, token), "request");
-    this.#announce();
+    return {
+      subject: ServiceID === "" ? { kind: "check", id: ID } : { kind: "service", id: ServiceID },
+      isAmendment: ServiceID !== "",
+      preview: (snapshot) => this.#withChecks(snapshot, [check], []),
+      apply: () => {
+        this.#putCheck(check, "request");
+        this.#announce();
+      },
+    };
+  }
+
+  /** The service must exist. */
+  maintenanceChange(serviceId: string, maintenance: Maintenance | null): Change {
+    const service = this.#services.get(serviceId);
+    return {
+      subject: { kind: service === undefined ? "node" : "service", id: serviceId },
+      isAmendment: service !== undefined,
+      preview: (snapshot) =>
+        service === undefined
+          ? { ...snapshot, maintenance }
+          : withService(snapshot, { ...service, maintenance }),
+      apply: () => this.setMaintenance(serviceId, maintenance),
+    };
   }
 
   /** Adds what requests had registered before a restart, unless a file has taken its id or removed its service. */
@@ -153,20 +200,23 @@ export class LocalState implements LocalView, CheckOwner {
   #mustFit(checks: readonly DefinedCheck[], body?: Service["body"]): void {
     const fault = faultOfChecks(checks);
     if (fault !== null) throw new RollcallError("invalid_argument", fault);
-    const serviceId = body?.ID ?? checks[0]?.fields.ServiceID;
-    const allChecks = [...this.#checks.values()]
-      .filter((one) => one.serviceId !== serviceId)
-      .map(({ defined }) => defined)
-      .concat(checks);
-    const bodies = [...this.#services.values()]
-      .map((one) => one.body)
-      .filter(({ ID }) => ID !== body?.ID)
-      .concat(body ?? []);
-    const chars = [...allChecks, ...bodies].reduce((sum, one) => sum + charsOf(one), 0);
+    const serviceId = body?.ID ?? checks[0]!.fields.ServiceID;
+    // The members count the node's heartbeat as one of its checks.
+    if (serviceId === "" && checks.length >= registryLimits.checksPerInstance)
+      throw new RollcallError(
+        "invalid_argument",
+        `A node has at most ${registryLimits.checksPerInstance - 1} checks.`,
+      );
+    const [oldChecks, oldBody] = [this.checksOf(serviceId), body && this.#services.get(body.ID)?.body];
+    const added = charsOf([...checks, body]) - charsOf([...oldChecks.map(({ defined }) => defined), oldBody]);
+    const present = [
+      ...[...this.#checks.values()].map(({ defined }) => defined),
+      ...[...this.#services.values()].map((one) => one.body),
+    ];
     if (
-      bodies.length > machineLimits.services ||
-      allChecks.length > machineLimits.checks ||
-      chars > machineLimits.chars
+      this.#services.size + Number(body !== undefined && oldBody === undefined) > machineLimits.services ||
+      this.#checks.size - oldChecks.length + checks.length > machineLimits.checks ||
+      charsOf(present) + added > machineLimits.chars
     )
       throw new RollcallError(
         "too_large",
@@ -180,11 +230,37 @@ export class LocalState implements LocalView, CheckOwner {
 
   #putCheck(defined: DefinedCheck, source: Source): void {
     const { ID, ServiceID } = defined.fields;
-    const present = this.#checks.get(ID);
-    if (present?.serviceId === ServiceID && present.defined.definition.kind === defined.definition.kind)
-      return present.redefine(defined, source);
-    present?.stop();
-    this.#checks.set(ID, new Check(defined, source, this.#runner, this));
+    const continued = this.#continuedBy(defined);
+    if (continued !== undefined) return continued.redefine(defined, source);
+    const replaced = this.#checks.get(ID);
+    if (replaced !== undefined) this.#dropCheck(replaced);
+    const check = new Check(defined, source, this.#runner, this);
+    this.#checks.set(ID, check);
+    this.#checksByService.set(ServiceID, (this.#checksByService.get(ServiceID) ?? new Set()).add(check));
+  }
+
+  /** The present check that keeps its result under this definition. */
+  #continuedBy({ fields, definition }: DefinedCheck): Check | undefined {
+    const present = this.#checks.get(fields.ID);
+    const isSame =
+      present?.serviceId === fields.ServiceID && present.defined.definition.kind === definition.kind;
+    return isSame ? present : undefined;
+  }
+
+  /** As after `#dropCheck` and `#putCheck`, and in the same order. */
+  #withChecks(
+    snapshot: LocalSnapshot,
+    put: readonly DefinedCheck[],
+    dropped: readonly Check[],
+  ): LocalSnapshot {
+    const checks = new Map(snapshot.checks.map((check) => [check.id, check]));
+    for (const { id } of dropped) checks.delete(id);
+    for (const defined of put) {
+      const continued = this.#continuedBy(defined);
+      if (continued === undefined) checks.delete(defined.fields.ID);
+      checks.set(defined.fields.ID, localCheck(defined, continued));
+    }
+    return { ...snapshot, checks: [...checks.values()] };
   }
 
   #dropService(id: string): void {
@@ -195,6 +271,8 @@ export class LocalState implements LocalView, CheckOwner {
   #dropCheck(check: Check): void {
     check.stop();
     this.#checks.delete(check.id);
+    const siblings = this.#checksByService.get(check.serviceId);
+    if (siblings?.delete(check) && siblings.size === 0) this.#checksByService.delete(check.serviceId);
   }
 
   #announce(): void {
@@ -206,9 +284,26 @@ function withToken(check: DefinedCheck, Token: string): DefinedCheck {
   return { ...check, fields: { ...check.fields, Token } };
 }
 
+/** Without `running`, it has its first status. */
+function localCheck({ definition, fields }: DefinedCheck, running?: Check): LocalCheck {
+  const { id, name, notes, kind: type } = definition;
+  const [status, output] = [running?.status ?? (fields.Status || "critical"), running?.sharedOutput ?? ""];
+  return { id, name, notes, serviceId: fields.ServiceID, type, token: fields.Token, status, output };
+}
+
+function withService(snapshot: LocalSnapshot, service: LocalService): LocalSnapshot {
+  const others = snapshot.services.filter(({ body }) => body.ID !== service.body.ID);
+  return { ...snapshot, services: [...others, service] };
+}
+
 const lengths = new WeakMap<object, number>();
 
-function charsOf(definition: object): number {
-  if (!lengths.has(definition)) lengths.set(definition, JSON.stringify(definition).length);
-  return lengths.get(definition)!;
+function charsOf(definitions: readonly (object | undefined)[]): number {
+  let sum = 0;
+  for (const one of definitions) {
+    if (one === undefined) continue;
+    if (!lengths.has(one)) lengths.set(one, JSON.stringify(one).length);
+    sum += lengths.get(one)!;
+  }
+  return sum;
 }

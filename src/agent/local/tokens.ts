@@ -1,9 +1,10 @@
 /** Asks the members what a token may do, and remembers it for the time when they are away. */
 
 import type { Grant } from "../../base/lib/access-token.ts";
+import { nodeHeader } from "../../base/lib/agent-protocol.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { Rights } from "../../serving/rights.ts";
-import type { Members } from "../forward/contract.ts";
+import { isForbidden, type Members } from "../forward/contract.ts";
 import type { Time } from "./check.ts";
 
 /** The response of `GET /v1/agent/rights`. */
@@ -13,6 +14,8 @@ export interface Verdict {
   readonly grants: readonly Grant[];
   readonly defaultNamespace: string;
   readonly datacenter: string;
+  /** Whether the token owns the node of this agent. Members of 1.1.0 do not say. */
+  readonly ownsNode?: boolean;
 }
 
 interface Remembered {
@@ -36,9 +39,11 @@ export class Tokens {
   readonly #remembered = new Map<string, Remembered>();
   readonly #asking = new Map<string, Promise<Rights | RollcallError>>();
   readonly #members: Pick<Members, "send">;
+  readonly #node: string;
   readonly #time: Time;
 
-  constructor(members: Pick<Members, "send">, time: Time) {
+  constructor(members: Pick<Members, "send">, node: string, time: Time) {
+    this.#node = node;
     this.#members = members;
     this.#time = time;
   }
@@ -89,17 +94,17 @@ export class Tokens {
   async #ask(token: string): Promise<Rights | RollcallError> {
     try {
       const signal = AbortSignal.timeout(timeoutMs);
-      const { status, body } = await this.#members.send({
+      const response = await this.#members.send({
         method: "GET",
         path: "/v1/agent/rights?stale",
         token,
+        headers: { [nodeHeader]: encodeURIComponent(this.#node) },
         signal,
       });
+      const { status, body } = response;
       if (status === 200)
         return this.remember(token, JSON.parse(body.toString()) as Verdict, this.#time.now());
-      // A removed token that keeps trying gets 429. So does a valid one at its rate limit, which must keep its rights.
-      const isWrong = status === 403 || (status === 429 && body.includes("wrong tokens"));
-      if (!isWrong) throw new Error(`the member responded with ${status}`);
+      if (!isForbidden(response)) throw new Error(`the member responded with ${status}`);
       this.#forget(token);
       return new RollcallError("forbidden", body.toString());
     } catch (error) {

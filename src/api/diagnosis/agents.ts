@@ -16,6 +16,8 @@ export interface AgentState {
   readonly since: string;
   /** How many of its services and checks the members have refused. */
   readonly refused: number;
+  /** Its own token is refused. It keeps its node until it stops. */
+  readonly isTokenRefused: boolean;
 }
 
 const namedMax = 5;
@@ -33,19 +35,22 @@ export function agentsAmong(nodes: readonly InstanceJson[]): readonly AgentState
       state,
       since: alive.since,
       refused: Number(metadata[agentMarks.refused] ?? 0),
+      isTokenRefused: agentMarks.tokenRefused in metadata,
     };
   });
 }
 
 /** As in "agent down for 5 s". `nowMs`: milliseconds since 1970. */
-export function agentInWords({ state, since, refused }: AgentState, nowMs: number): string {
+export function agentInWords({ state, since, refused, isTokenRefused }: AgentState, nowMs: number): string {
   if (state === "down") return `agent down for ${timeInWords(Math.max(0, nowMs - Date.parse(since)))}`;
+  if (isTokenRefused) return `agent ${state}, its token is refused`;
   return `agent ${state}${refused > 0 ? `, ${counted(refused, "registration")} refused` : ""}`;
 }
 
 export function problemsOfAgents(agents: readonly AgentState[]): readonly Verdict[] {
   const down = agents.filter(({ state }) => state === "down");
   const refused = agents.filter((one) => one.state !== "down" && one.refused > 0);
+  const withoutToken = agents.filter((one) => one.state !== "down" && one.isTokenRefused);
   const problems: Verdict[] = [];
   if (down.length > 0)
     problems.push(
@@ -59,7 +64,15 @@ export function problemsOfAgents(agents: readonly AgentState[]): readonly Verdic
     problems.push(
       verdict("agent_refused", {
         problem: `The members have refused services or checks of ${counted(refused.length, "agent")}: ${named(refused)}.`,
-        advice: 'Look for "registration refused" in the agent\'s log. Usually a token lacks a grant.',
+        advice:
+          "On that machine, GET /v1/agent/problems says why. Usually a token has ended, or lacks a grant.",
+      }),
+    );
+  if (withoutToken.length > 0)
+    problems.push(
+      verdict("agent_token_refused", {
+        problem: `The members refuse the token of ${counted(withoutToken.length, "agent")}: ${named(withoutToken)}. The services there stay listed until the agent stops.`,
+        advice: "Put a valid token into acl.tokens.agent on that machine, and reload the agent.",
       }),
     );
   return problems;

@@ -61,6 +61,7 @@ export const codes = {
   // agents
   agent_down: "warning",
   agent_refused: "warning",
+  agent_token_refused: "warning",
   // a link
   link_stopped: "critical",
   link_stale: "warning",

@@ -12,17 +12,28 @@ export const heartbeatPauseMs = 4 * heartbeatRoundMs - 200;
 /** The agent's key, a space, and its percent-encoded address. A cloned machine has the same key. */
 export const agentHeader = "x-rollcall-agent";
 
+/** The percent-encoded name of the node, on a request that an agent sends for a local caller. */
+export const nodeHeader = "x-rollcall-node";
+
 /** Of each kind in one request. */
 export const changesMax = 16;
 
-/** Metadata of a node: the version of its agent, and how many of its registrations the members have refused. */
-export const agentMarks = { version: "rollcall.agent.version", refused: "rollcall.agent.refused" } as const;
+/** Metadata of a node. */
+export const agentMarks = {
+  version: "rollcall.agent.version",
+  /** How many of its registrations the members have refused, or have a token that has ended. */
+  refused: "rollcall.agent.refused",
+  /** Set while the agent keeps its node by the key alone. */
+  tokenRefused: "rollcall.agent.token-refused",
+} as const;
 
 type Statuses = readonly (readonly [check: string, status: string])[];
 
 /** What the members have of one agent. */
 export interface Inventory {
   readonly IsAlive: boolean;
+  /** Why the node stays as it was before this claim. */
+  readonly Refusal?: string;
   readonly Checks: Statuses;
   readonly Services: readonly {
     readonly ID: string;

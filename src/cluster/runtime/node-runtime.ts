@@ -44,3 +44,14 @@ export function every(ms: number, task: () => void): () => void {
   next();
   return () => cancel();
 }
+
+/** Null if `work` takes longer. */
+export async function within<Result>(ms: number, work: Promise<Result>): Promise<Result | null> {
+  const { promise, resolve } = Promise.withResolvers<null>();
+  const timer = setTimeout(resolve, ms, null);
+  try {
+    return await Promise.race([work, promise]);
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -2,9 +2,15 @@
 
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { ConsulCall } from "./call.ts";
+import { factsOf } from "./facts.ts";
+import { agentNode } from "./lookup.ts";
 
-export function agentRights({ caller, datacenter }: ConsulCall): HttpResponse {
+export function agentRights(call: ConsulCall): HttpResponse {
+  const { caller, datacenter } = call;
   caller.requireCaughtUp();
   const { grants, defaultNamespace } = caller.rights;
-  return json(200, { isOpen: caller.name === null, grants, defaultNamespace, datacenter });
+  const node = agentNode(call, call.machine);
+  const owner = node && factsOf(node).agent?.owner;
+  const ownsNode = typeof owner === "string" && caller.ownNames.includes(owner);
+  return json(200, { isOpen: caller.name === null, grants, defaultNamespace, datacenter, ownsNode });
 }

@@ -122,6 +122,12 @@ export function asAgent(call: ConsulCall): ConsulCall {
   return { ...call, caller: call.caller.unrestricted };
 }
 
+/** As `asAgent`, for a change that has no token. The instance stays in the quota of the token that has written it. */
+export function asWriterOf(call: ConsulCall, instance: Instance): ConsulCall {
+  const { unrestricted } = call.caller;
+  return { ...call, caller: unrestricted.onBehalfOf(unrestricted.view.ownerOf(instance)) };
+}
+
 /** Registers a service or a node again with other checks. */
 export function changeChecks(call: ConsulCall, present: Instance, changes: CheckChanges): Promise<Instance> {
   return putShared(call, keyOf(present), describedOf(present), present, changes);

@@ -42,6 +42,8 @@ const {
 } = policies;
 /** Each operation of a transaction needs its own right. */
 const transactKeys = { ...writeKeys, right: "any" } as const;
+/** The key of a claimed node is enough: see `agents/ownership.ts`. */
+const byNodeKey = { ...keepInstance, tokenless: "unrecorded" } as const;
 
 const entries: readonly Entry[] = [
   ["PUT", "agent/service/register", writeInstance, agent.register],
@@ -67,12 +69,14 @@ const entries: readonly Entry[] = [
   ["GET", "agent/health/service/id/{id*}", readService, agentReads.agentHealthById],
   ["GET", "agent/health/service/name/{service*}", readService, agentReads.agentHealthByName],
 
-  ["PUT", "rollcall/alive/{node}", keepInstance, heartbeat],
+  ["PUT", "rollcall/alive/{node}", byNodeKey, heartbeat],
   ["PUT", "rollcall/claim/{node}", writeInstance, agentNode.claim],
-  ["PUT", "rollcall/leave/{node}", keepInstance, agentNode.leave],
+  ["PUT", "rollcall/reclaim/{node}", byNodeKey, agentNode.reclaim],
+  ["PUT", "rollcall/leave/{node}", byNodeKey, agentNode.leave],
   ["PUT", "rollcall/service/{node}", writeInstance, agentServices.registerService],
   ["PUT", "rollcall/check/{node}", writeInstance, agentServices.registerNodeCheck],
-  ["PUT", "rollcall/changes/{node}", keepInstance, agentServices.applyChanges],
+  ["PUT", "rollcall/changes/{node}", byNodeKey, agentServices.applyChanges],
+  ["PUT", "rollcall/amend/{node}", byNodeKey, agentServices.amendService],
 
   ["PUT", "catalog/register", writeInstance, external.registerInCatalog],
   ["PUT", "catalog/deregister", keepInstance, external.deregisterInCatalog],

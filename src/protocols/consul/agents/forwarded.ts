@@ -1,6 +1,7 @@
 /** A request that an agent forwards comes from the agent's node, whatever its address. */
 
 import { unescape } from "node:querystring";
+import { nodeHeader } from "../../../base/lib/agent-protocol.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { preview } from "../../../serving/input/invalid.ts";
 import type { Handler, Method } from "../../../serving/listeners/http/endpoint.ts";
@@ -23,7 +24,7 @@ export function onAgentNode(method: Method, path: string, handle: Handler<Consul
     );
   };
   return (call) => {
-    const name = call.exchange.request.headers["x-rollcall-node"];
+    const name = call.exchange.request.headers[nodeHeader];
     return name === undefined ? handle(call) : handleOn(call, unescape(String(name)));
   };
 }

@@ -5,7 +5,6 @@ import { aliveCheckId } from "../../../base/lib/reserved.ts";
 import { heartbeatRoundMs } from "../../../base/lib/agent-protocol.ts";
 import type { Caller, Core } from "../../../serving/contract.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
-import { serviceResource } from "../../../serving/rights.ts";
 import { hasLivingAgent } from "../../../state/registry/agents.ts";
 import type { CheckReport } from "../../../state/registry/commands.ts";
 import { nodesPlace } from "../../../state/registry/model.ts";
@@ -21,7 +20,6 @@ const timeoutMs = 2_000;
 /** It revives no dead node, because the results of its checks may be old. The agent sends its changes first. */
 export async function heartbeat(call: ConsulCall): Promise<HttpResponse> {
   const { caller } = call;
-  caller.must("write", serviceResource(nodesPlace));
   const node = await claimedNode(call, hasLivingAgent);
   await caller.core.shared(Rounds).join(node.id, caller);
   return json(200, true);

@@ -1,7 +1,7 @@
 /** An agent claims its node, and says when it stops. */
 
 import { isDeepStrictEqual } from "node:util";
-import { aliveCheckId, failsOverMark } from "../../../base/lib/reserved.ts";
+import { aliveCheckId, failsOverMark, givenMetadata } from "../../../base/lib/reserved.ts";
 import { agentMarks, agentTtlMs, type Inventory } from "../../../base/lib/agent-protocol.ts";
 import { anonymousName } from "../../../base/lib/anonymous.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -14,13 +14,13 @@ import { agentReach, aliveCheckOf, hasLivingAgent, isLeaving } from "../../../st
 import type { DeclaredCheck } from "../../../state/registry/checks.ts";
 import { nodesPlace, type Instance } from "../../../state/registry/model.ts";
 import type { ConsulCall } from "../call.ts";
-import { factsOf } from "../facts.ts";
+import { factsOf, nodeAddressesOf } from "../facts.ts";
 import { fields, flagField, lenientBody, numberField, pairsField, textField } from "../fields.ts";
 import { aliveOutputs } from "../instances.ts";
 import { nodeRecord } from "../lookup.ts";
 import { asAgent, changeChecks, describedOf, putNode, updateNode } from "../registration.ts";
 import { describeNode, type Described } from "../service-definitions.ts";
-import { claimedNode, mustBeFree, senderOf } from "./ownership.ts";
+import { asSender, claimedNode, isClaimedBySender, mustBeFree, senderOf } from "./ownership.ts";
 import { checksOfAgent, maintenanceField, servicesOfAgent } from "./services.ts";
 
 const claimBody = body(
@@ -47,25 +47,65 @@ export async function claim(call: ConsulCall): Promise<HttpResponse> {
   await caller.read({ consistency: "linearizable" });
   if (!isInForce("agents", caller.view))
     throw new RollcallError("unavailable", "Agents can join when all members are upgraded.");
-  await updateNode(call, asked, async () => {
+  const Refusal = await updateNode(call, asked, () => {
     const name = directory.spelling(asked) ?? asked;
     const present = nodeRecord(call, name);
     mustBeFree(call, name, present);
-    const wanted = describe(call, name, given);
-    if (present === null || !isCurrent(present, wanted))
-      await putNode(asAgent(call), name, { checks: [aliveCheck(null)] }, wanted);
+    const [token = anonymousName] = caller.ownNames;
+    return store(
+      asAgent(call),
+      present,
+      name,
+      describe(call, name, given, token === anonymousName ? null : token),
+    );
   });
-  return json(200, inventoryOf(call, await claimedNode(call)));
+  return json(200, { ...inventoryOf(call, await claimedNode(call)), Refusal });
+}
+
+/** The claim of an agent whose token is refused. The node keeps its owner, its addresses and its labels. */
+export async function reclaim(call: ConsulCall): Promise<HttpResponse> {
+  await claimedNode(call);
+  const given = await claimBody.read(call.exchange, call.bodyLimits);
+  await call.caller.read({ consistency: "linearizable" });
+  const Refusal = await updateNode(call, call.names["node"] ?? "", async () => {
+    const node = await claimedNode(call);
+    const kept = {
+      Address: node.declared.host,
+      Meta: Object.fromEntries(givenMetadata(node.declared)),
+      TaggedAddresses: nodeAddressesOf(node),
+    };
+    const { declared, facts } = describe(call, node.id, { ...given, ...kept }, factsOf(node).agent!.owner);
+    const metadata = [...declared.metadata, [agentMarks.tokenRefused, "true"] as const];
+    return store(asSender(call, node), node, node.id, { declared: { ...declared, metadata }, facts });
+  });
+  return json(200, { ...inventoryOf(call, await claimedNode(call)), Refusal });
+}
+
+/** Resolves with the reason if a node that the agent has already cannot grow. An error would stop all its requests. */
+async function store(
+  call: ConsulCall,
+  present: Instance | null,
+  name: string,
+  wanted: Described,
+): Promise<string | undefined> {
+  try {
+    if (present === null || !isCurrent(present, wanted))
+      await putNode(call, name, { checks: [aliveCheck(null)] }, wanted);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof RollcallError && error.code === "storage_full")) throw error;
+    if (present !== null && isClaimedBySender(call, present)) return error.message;
+    throw new RollcallError("forbidden", error.message);
+  }
 }
 
 /** The node stays for one more TTL, in case the agent only restarts. */
 export async function leave(call: ConsulCall): Promise<HttpResponse> {
-  call.caller.must("write", serviceResource(nodesPlace));
   await updateNode(call, call.names["node"] ?? "", async () => {
     const node = await claimedNode(call);
     // A machine is often drained for a repair, and its removal would end the drain.
     const isDrained = [...call.directory.on(node.id)].some(({ drain }) => drain !== null);
-    await changeChecks(asAgent(call), node, { checks: [aliveCheck(isDrained ? null : 1)] });
+    await changeChecks(asSender(call, node), node, { checks: [aliveCheck(isDrained ? null : 1)] });
   });
   return json(200, true);
 }
@@ -78,15 +118,10 @@ function aliveCheck(deregisterAfterMs: number | null): DeclaredCheck {
   };
 }
 
-function describe(call: ConsulCall, name: string, given: Claim): Described {
+function describe(call: ConsulCall, name: string, given: Claim, owner: string | null): Described {
   const { declared, facts } = describeNode(name, { ...given, ID: "" }, agentReach);
   const { isExternal: _, ...ofMachine } = facts;
-  const [token = anonymousName] = call.caller.ownNames;
-  const agent = {
-    ...senderOf(call),
-    owner: token === anonymousName ? null : token,
-    keepsKey: given.KeepsKey,
-  };
+  const agent = { ...senderOf(call), owner, keepsKey: given.KeepsKey };
   const metadata = new Map(declared.metadata).set(agentMarks.version, given.Version);
   if (given.FailsOver) metadata.set(failsOverMark, "true");
   if (given.Refused > 0) metadata.set(agentMarks.refused, String(given.Refused));

@@ -1,11 +1,13 @@
 /**
  * Whose a node is. It belongs to the token that has claimed it, and to the machine that has its key. The key lets a
- * machine change its token, and keeps two machines with one token apart.
+ * machine change its token, and keeps two machines with one token apart. The key alone keeps what is registered alive and
+ * true, so the end of a token takes no service down. Only a token adds a node or a service.
  */
 
 import { hash } from "node:crypto";
 import { isIP } from "node:net";
 import { agentHeader } from "../../../base/lib/agent-protocol.ts";
+import { anonymousName } from "../../../base/lib/anonymous.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { invalidArgument, preview } from "../../../serving/input/invalid.ts";
 import { allServices, serviceResource } from "../../../serving/rights.ts";
@@ -15,6 +17,7 @@ import type { ConsulCall } from "../call.ts";
 import { factsOf } from "../facts.ts";
 import { agentNode, othersOn } from "../lookup.ts";
 import { mustOwnNode } from "../node-rights.ts";
+import { asAgent, asWriterOf } from "../registration.ts";
 
 /** The agent that sends the request. */
 export function senderOf({ exchange }: ConsulCall): { readonly keyDigest: string; readonly address: string } {
@@ -50,17 +53,25 @@ export function mustBeFree(call: ConsulCall, name: string, present: Instance | n
     );
 }
 
+export function isClaimedBySender(call: ConsulCall, node: Instance): boolean {
+  const [{ keyDigest, address }, { agent }] = [senderOf(call), factsOf(node)];
+  return agent?.keyDigest === keyDigest && agent.address === address;
+}
+
+/** The call for changes of a claimed node. They count for the sender's token, or without one for the node's last writer. */
+export function asSender(call: ConsulCall, node: Instance): ConsulCall {
+  return call.caller.name === anonymousName ? asWriterOf(call, node) : asAgent(call);
+}
+
 /** The node in the path. Throws `conflict` unless the sender has claimed it and `holds` is true. The agent then claims it again. */
 export async function claimedNode(
   call: ConsulCall,
   holds = (node: Instance): boolean => aliveCheckOf(node) !== undefined,
 ): Promise<Instance> {
   const { node: name = "" } = call.names;
-  const { keyDigest, address } = senderOf(call);
   const find = (): Instance | null => {
     const node = agentNode(call, name);
-    const agent = node && factsOf(node).agent;
-    return node && agent?.keyDigest === keyDigest && agent.address === address && holds(node) ? node : null;
+    return node !== null && isClaimedBySender(call, node) && holds(node) ? node : null;
   };
   const node = find() ?? (await call.caller.read({ consistency: "linearizable" }).then(find));
   if (node !== null) return node;

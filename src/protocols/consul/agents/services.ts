@@ -1,6 +1,6 @@
 /**
- * The services and checks that an agent keeps on its node. Each is registered with its own token. Results and removals
- * come with the agent's token, so that a service whose token has ended does not stay passing.
+ * The services and checks that an agent keeps on its node. Each is registered with its own token. Results, removals and
+ * amendments need only the key of the node, so a service whose token has ended still follows its machine.
  */
 
 import { z } from "zod";
@@ -23,6 +23,7 @@ import { findOn } from "../lookup.ts";
 import { mustOwnCheck, mustWriteService, ownsNode, reachOf } from "../node-rights.ts";
 import {
   asAgent,
+  asWriterOf,
   changeChecks,
   keyOf,
   putService,
@@ -32,7 +33,7 @@ import {
 } from "../registration.ts";
 import { describeService, serviceFields } from "../service-definitions.ts";
 import { aliveReport } from "./heartbeats.ts";
-import { claimedNode } from "./ownership.ts";
+import { asSender, claimedNode } from "./ownership.ts";
 
 /** The reason, as facts. */
 export const maintenanceField = z
@@ -57,6 +58,10 @@ const serviceBody = body(
     Checks: z.array(check),
     Maintenance: maintenanceField,
   }),
+  lenientBody,
+);
+const amendmentBody = body(
+  fields({ ID: z.string(), Checks: z.array(check), Maintenance: maintenanceField }),
   lenientBody,
 );
 const some = <Item extends z.ZodType>(item: Item) => z.array(item).max(changesMax).default([]);
@@ -108,6 +113,23 @@ export async function registerService(request: ConsulCall): Promise<HttpResponse
   });
 }
 
+/** Sets the maintenance and the checks of a service, and keeps the rest as its token has registered it. */
+export async function amendService(call: ConsulCall): Promise<HttpResponse> {
+  await claimedNode(call);
+  const given = await amendmentBody.read(call.exchange, call.bodyLimits);
+  await call.caller.read({ consistency: "linearizable" });
+  return register(call, (node) => {
+    const present = servicesOfAgent(call, node).find((one) => factsOf(one).id === given.ID);
+    if (present === undefined)
+      throw new RollcallError("conflict", "A service of this agent is no longer registered.");
+    const { maintenance: _, ...facts } = factsOf(present);
+    const described = { declared: present.declared, facts: { ...facts, ...given.Maintenance } };
+    const changes = { ...changesOf(given.Checks), isRemoved: () => true };
+    const writer = { ...asWriterOf(call, present), namespace: present.namespace };
+    return putService(writer, present.service, described, present, changes);
+  });
+}
+
 /** The check applies to all services on the node if its token owns the node, and otherwise to those of its token. */
 export async function registerNodeCheck(call: ConsulCall): Promise<HttpResponse> {
   call.caller.must("write", serviceResource(nodesPlace));
@@ -151,7 +173,7 @@ function changesOf(given: readonly z.output<typeof check>[], reach?: Reach): Che
 
 /** Touches only what the agent has registered. Throws `conflict` if a reported check is missing. */
 export async function applyChanges(call: ConsulCall): Promise<HttpResponse> {
-  call.caller.must("write", serviceResource(nodesPlace));
+  await claimedNode(call);
   const { Results, RemovedServices, RemovedChecks, IsAlive } = await changesBody.read(
     call.exchange,
     call.bodyLimits,
@@ -160,7 +182,7 @@ export async function applyChanges(call: ConsulCall): Promise<HttpResponse> {
   await call.caller.read({ consistency: "linearizable" });
   await updateNode(call, call.names["node"] ?? "", async () => {
     const node = await claimedNode(call);
-    const agent = asAgent(call);
+    const agent = asSender(call, node);
     const services = servicesOfAgent(call, node);
     const reports = Results.map(({ ServiceID, CheckID, Status: outcome, Output: output }) => {
       const holder = ServiceID === "" ? node : services.find((one) => factsOf(one).id === ServiceID);
