@@ -148,6 +148,7 @@ export const layers: Readonly<Record<string, Layer>> = {
     imports: [
       "client/own-address.ts",
       "protocols/consul/check-definitions.ts",
+      "protocols/consul/definition-fields.ts",
       "protocols/consul/filter",
       "protocols/consul/go-values.ts",
       "serving/input/invalid.ts",

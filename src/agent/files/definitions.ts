@@ -7,6 +7,13 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { isName, isServiceName, nameRule, serviceNameRule } from "../../base/lib/names.ts";
 import { isReserved } from "../../base/lib/reserved.ts";
 import { commonOf, definitionOf, namedChecks, scheduleOf } from "../../protocols/consul/check-definitions.ts";
+import {
+  checkFields,
+  isWildcardAddress,
+  noMesh,
+  serviceFields,
+  shapeOf,
+} from "../../protocols/consul/definition-fields.ts";
 import { durationMs } from "../../protocols/consul/go-values.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { checksFault } from "../../state/registry/check-faults.ts";
@@ -74,79 +81,47 @@ const duration = scalar<string | number>(
   },
 );
 const port = whole(0, 65_535);
-const weight = whole(0, registryLimits.weightMax);
-const threshold = whole(0, registryLimits.checkThresholdMax);
-const partition = oneOf(["default"]);
-const noMesh = "there is no service mesh";
-const otherKind = unsupported("the agent runs HTTP, TCP, gRPC, TTL and script checks");
+const weight = optional(whole(0, registryLimits.weightMax));
+const remoteScript = unsupported(
+  "Scripts are disabled on this agent from remote calls. Put the check into a file",
+);
 const args: Reader<string[] | undefined> = (values, key, source) =>
-  (source === "file"
-    ? list(text)
-    : unsupported("Scripts are disabled on this agent from remote calls. Put the check into a file"))(
-    values,
-    key,
-    source,
-  );
+  (source === "file" ? list(text) : remoteScript)(values, key, source);
 
-const checkFields = object({
-  ID: text,
-  CheckID: text,
-  Name: text,
-  Notes: text,
-  ServiceID: text,
+const readers = {
+  text,
+  texts: list(text),
+  pairs: map(text),
+  flag,
+  duration,
+  port,
+  threshold: whole(0, registryLimits.checkThresholdMax),
+  partition: oneOf(["default"]),
+  status: oneOf(checkStatuses),
+  headers: map(list(text)),
+  taggedAddresses: map(object({ Address: text, Port: port })),
+  weights: object({ Passing: weight, Warning: weight }),
+  locality: optional(object({ Region: text, Zone: text })),
+  arguments: args,
+  shellScript: unsupported('write args = ["sh", "-c", "COMMAND"] in a file'),
+  otherCheck: unsupported("the agent runs HTTP, TCP, gRPC, TTL and script checks"),
+  morePorts: unsupported("a service has one port"),
+};
+
+const givenCheck = object({
+  ...shapeOf(checkFields, readers),
   Token: token,
-  Namespace: text,
-  Partition: partition,
-  Status: oneOf(checkStatuses),
-  TTL: duration,
-  HTTP: text,
-  Method: text,
-  Header: map(list(text)),
-  Body: text,
-  DisableRedirects: flag,
-  TCP: text,
-  TCPUseTLS: flag,
-  GRPC: text,
-  GRPCUseTLS: flag,
-  TLSServerName: text,
-  TLSSkipVerify: flag,
-  Interval: duration,
-  Timeout: duration,
-  SuccessBeforePassing: threshold,
-  FailuresBeforeWarning: threshold,
-  FailuresBeforeCritical: threshold,
-  DeregisterCriticalServiceAfter: duration,
   OutputMaxSize: whole(0, 2 ** 31),
-  Args: args,
-  ScriptArgs: args,
-  Script: unsupported('write args = ["sh", "-c", "COMMAND"] in a file'),
-  DockerContainerID: otherKind,
-  UDP: otherKind,
-  H2PING: otherKind,
-  OSService: otherKind,
-  AliasNode: otherKind,
-  AliasService: otherKind,
   // Consul uses these two only for Docker and H2PING checks.
   Shell: text,
   H2PingUseTLS: flag,
 });
-type CheckFields = ReturnType<typeof checkFields>;
+type CheckFields = ReturnType<typeof givenCheck>;
 
-const serviceFields = object({
-  ID: text,
+const givenService = object({
   Name: text,
+  ...shapeOf(serviceFields, readers),
   Token: token,
-  Namespace: text,
-  Partition: partition,
-  Tags: list(text),
-  Address: text,
-  Port: port,
-  Meta: map(text),
-  TaggedAddresses: map(object({ Address: text, Port: port })),
-  Weights: object({ Passing: optional(weight), Warning: optional(weight) }),
-  EnableTagOverride: flag,
-  Locality: optional(object({ Region: text, Zone: text })),
-  SocketPath: text,
   Kind: unsupported(
     noMesh,
     (value) => hasContent(value) && !("scalar" in value && value.scalar === "typical"),
@@ -157,17 +132,17 @@ const serviceFields = object({
     Proxy: unsupported(noMesh),
     SidecarService: unsupported(noMesh, () => true),
   }),
-  Ports: unsupported("a service has one port"),
-  Check: list(withLine(checkFields)),
-  Checks: list(withLine(checkFields)),
+  Check: list(withLine(givenCheck)),
+  Checks: list(withLine(givenCheck)),
 });
 
 export const readService: Reader<DefinedService> = (values, key, source) => {
-  const { given, line } = withLine(serviceFields)(values, key, source);
+  const { given, line } = withLine(givenService)(values, key, source);
   const body = bodyOf(given, source);
   const fault = serviceFault(body);
   if (fault !== null) throw new Fault(line, fault);
-  if (source === "request" && hasWildcardAddress(body))
+  // Consul refuses it in a request, but not in a file.
+  if (source === "request" && isWildcardAddress(body.Address))
     throw new Fault(line, `Invalid service address: no client can reach ${body.Address}`);
   // Consul numbers `check` after `checks` in a file, and before them in a request.
   const listed = source === "file" ? [...given.Checks, ...given.Check] : [...given.Check, ...given.Checks];
@@ -185,30 +160,15 @@ export const readService: Reader<DefinedService> = (values, key, source) => {
 
 /** A check that stands alone. Without `ServiceID` it belongs to the node. */
 export const readCheck: Reader<DefinedCheck> = (values, key, source) => {
-  const { given, line } = withLine(checkFields)(values, key, source);
+  const { given, line } = withLine(givenCheck)(values, key, source);
   const ID = given.ID || given.CheckID || given.Name;
   if ((source === "file" ? ID : given.Name) === "") throw new Fault(line, "Missing check name");
   return defineCheck({ ...given, ID }, line, source);
 };
 
-/** Consul refuses it in a request, but not in a file. */
-export function hasWildcardAddress({ Address }: ServiceBody): boolean {
-  return ["0.0.0.0", "::", "[::]"].includes(Address);
-}
-
-function bodyOf(given: ReturnType<typeof serviceFields>, source: Source): ServiceBody {
-  const {
-    Name,
-    Namespace,
-    Tags,
-    Address,
-    Port,
-    Meta,
-    TaggedAddresses,
-    EnableTagOverride,
-    Locality,
-    SocketPath,
-  } = given;
+function bodyOf(given: ReturnType<typeof givenService>, source: Source): ServiceBody {
+  const { Name, Namespace, Tags, Address, Port, Meta, TaggedAddresses, EnableTagOverride } = given;
+  const { Locality, SocketPath } = given;
   const absent = source === "file" ? 1 : 0;
   const { Passing = absent, Warning = absent } = given.Weights;
   return {
@@ -227,16 +187,8 @@ function bodyOf(given: ReturnType<typeof serviceFields>, source: Source): Servic
   };
 }
 
-function serviceFault({
-  ID,
-  Name,
-  Namespace,
-  Address,
-  Port,
-  Tags,
-  Meta,
-  Locality,
-}: ServiceBody): string | null {
+function serviceFault(body: ServiceBody): string | null {
+  const { ID, Name, Namespace, Address, Port, Tags, Meta, Locality } = body;
   if (Name === "") return "Missing service name";
   if (!isServiceName(Name) || !isServiceName(ID)) return `the name and the id must be ${serviceNameRule}`;
   if (Namespace !== "" && !isName(Namespace)) return `the namespace must be ${nameRule}`;

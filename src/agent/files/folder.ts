@@ -4,11 +4,11 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { printableLine } from "../../base/lib/printable.ts";
+import { isWildcardAddress } from "../../protocols/consul/definition-fields.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import type { Settings } from "./contract.ts";
 import {
   faultOfChecks,
-  hasWildcardAddress,
   kindsOf,
   machineLimits,
   readCheck,
@@ -108,7 +108,7 @@ class Reading {
     const { body } = service;
     if (body.Name !== body.Name.trim())
       this.#notes.push(`${placeOf(service)}: the name ${preview(body.Name)} begins or ends with a space`);
-    const isWildcard = hasWildcardAddress(body);
+    const isWildcard = isWildcardAddress(body.Address);
     if (isWildcard)
       this.#notes.push(
         `${placeOf(service)}: no client can reach ${body.Address}, so the address of the node is used`,

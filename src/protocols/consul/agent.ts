@@ -15,7 +15,7 @@ import { isInForce } from "../../state/common/versions.ts";
 import { overrideStatusOf } from "../common/services.ts";
 import { hasFlag, inNamespace, type ConsulCall } from "./call.ts";
 import { checkOf, serviceChecks } from "./check-definitions.ts";
-import { checkFields } from "./check-fields.ts";
+import { checkSchema, serviceShape } from "./definition-schemas.ts";
 import { anyNode } from "./directory.ts";
 import { fields, lenientBody, textField } from "./fields.ts";
 import { goFlag } from "./go-values.ts";
@@ -29,18 +29,18 @@ import {
   updateNode,
   asOperator,
 } from "./registration.ts";
-import { describeService, hostOfNode, serviceFields, type Described } from "./service-definitions.ts";
+import { describeService, hostOfNode, type Described } from "./service-definitions.ts";
 
 const serviceBody = body(
   fields({
-    ...serviceFields,
+    ...serviceShape,
     Name: textField,
-    Check: checkFields.nullish(),
-    Checks: z.array(checkFields.nullable()).nullish(),
+    Check: checkSchema.nullish(),
+    Checks: z.array(checkSchema.nullable()).nullish(),
   }),
   lenientBody,
 );
-const checkBody = body(checkFields, lenientBody);
+const checkBody = body(checkSchema, lenientBody);
 const updateBody = body(
   fields({
     Status: z.enum(checkStatuses, { error: "must be passing, warning or critical" }),

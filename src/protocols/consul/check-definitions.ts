@@ -12,7 +12,7 @@ import type {
 } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
-import type { CheckFields } from "./check-fields.ts";
+import type { CheckFields } from "./definition-schemas.ts";
 import { durationMs, isZero } from "./go-values.ts";
 import { seenFrom } from "./machine.ts";
 

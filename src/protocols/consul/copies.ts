@@ -7,7 +7,8 @@ import { marks } from "../../serving/legacy/untyped-checks.ts";
 import type { Declaration } from "../../state/registry/model.ts";
 import { copiedOf, ownFactsOf, serviceAddressesOf, storedCopy, type Copied } from "./facts.ts";
 import { definitionJson, withRepeats } from "./instances.ts";
-import { describeService, hasLabels, hostOfNode, serviceFields } from "./service-definitions.ts";
+import { serviceShape } from "./definition-schemas.ts";
+import { describeService, hasLabels, hostOfNode } from "./service-definitions.ts";
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -17,10 +18,7 @@ interface Linked extends Pick<Declaration, "host" | "port" | "weight" | "tags"> 
 }
 
 /** A real Consul shows a mesh's defaults for every service. */
-const plainService = z.preprocess(
-  (service: object) => ({ ...service, Proxy: null }),
-  z.object(serviceFields),
-);
+const plainService = z.preprocess((service: object) => ({ ...service, Proxy: null }), z.object(serviceShape));
 
 /** The instance for an entry of Consul's health API. Throws `invalid_argument` if the gateway would refuse it. */
 export function fromConsul(

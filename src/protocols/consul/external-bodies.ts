@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { body } from "../../serving/listeners/http/body.ts";
-import { statusField } from "./check-fields.ts";
+import { schemas, serviceShape } from "./definition-schemas.ts";
 import {
   fields,
   flagField,
@@ -12,14 +12,13 @@ import {
   textField,
   unsupported,
 } from "./fields.ts";
-import { localityField, serviceFields } from "./service-definitions.ts";
 
 const check = fields({
   Node: textField,
   CheckID: textField,
   Name: textField,
   Notes: textField,
-  Status: statusField,
+  Status: schemas.status,
   ServiceID: textField,
   Output: textField,
   Type: textField,
@@ -36,10 +35,10 @@ export const registrationBody = body(
     Address: textField,
     TaggedAddresses: pairsField,
     NodeMeta: pairsField,
-    Locality: localityField,
+    Locality: schemas.locality,
     SkipNodeUpdate: flagField,
     PeerName: unsupported("there are no peers"),
-    Service: fields({ ...serviceFields, Service: textField }).nullish(),
+    Service: fields({ ...serviceShape, Service: textField }).nullish(),
     Check: check.nullish(),
     Checks: z.array(check).nullish(),
   }),

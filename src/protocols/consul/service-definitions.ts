@@ -1,6 +1,5 @@
 /** Translates Consul's definitions of services and nodes to declarations, and to the facts that only Consul has. */
 
-import { z } from "zod";
 import { isReserved } from "../../base/lib/reserved.ts";
 import { marks } from "../../serving/legacy/untyped-checks.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
@@ -11,66 +10,10 @@ import type { Declaration } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { declaration, registration, toDeclaration } from "../../serving/input/registration.ts";
+import { isWildcardAddress } from "./definition-fields.ts";
+import type { ServiceFields } from "./definition-schemas.ts";
 import { storedProxy, type Facts } from "./facts.ts";
-import {
-  fields,
-  flagField,
-  numberField,
-  pairsField,
-  partitionField,
-  textField,
-  textsField,
-  unsupported,
-} from "./fields.ts";
 import { isZero } from "./go-values.ts";
-
-const noMesh = "there is no service mesh";
-
-export const localityField = fields({ Region: textField, Zone: textField }).nullish();
-
-const taggedAddress = z.union([
-  z.string().transform((Address) => ({ Address, Port: 0 })),
-  fields({ Address: textField, Port: numberField }),
-]);
-
-/** The fields of a service that agents and the catalog accept. */
-export const serviceFields = {
-  ID: textField,
-  Tags: textsField,
-  Address: textField,
-  Port: numberField,
-  Meta: pairsField,
-  TaggedAddresses: z.record(z.string(), taggedAddress).nullish(),
-  Weights: fields({ Passing: numberField, Warning: numberField }).nullish(),
-  EnableTagOverride: flagField,
-  Locality: localityField,
-  SocketPath: textField,
-  Namespace: textField,
-  Partition: partitionField,
-  Kind: textField,
-  Proxy: fields({
-    DestinationServiceName: textField,
-    DestinationServiceID: textField,
-    LocalServiceAddress: textField,
-    LocalServicePort: numberField,
-    LocalServiceSocketPath: textField,
-    Mode: textField,
-    Config: unsupported(noMesh),
-    Upstreams: unsupported(noMesh),
-    Expose: unsupported(noMesh),
-    MeshGateway: unsupported(noMesh),
-    TransparentProxy: unsupported(noMesh),
-    AccessLogs: unsupported(noMesh),
-    EnvoyExtensions: unsupported(noMesh),
-  }).nullish(),
-  Connect: fields({
-    Native: flagField,
-    SidecarService: z.null({ error: `is not supported: ${noMesh}` }).optional(),
-  }).nullish(),
-  Ports: unsupported("a service has one port"),
-  PeerName: unsupported("there are no peers"),
-};
-export type ServiceFields = z.output<z.ZodObject<typeof serviceFields>>;
 
 export interface Described {
   readonly declared: Declaration;
@@ -84,7 +27,7 @@ export function describeService(
   nodeHost: string,
 ): Described {
   const { Address, Tags, Weights, Locality, SocketPath: socketPath } = given;
-  if (["0.0.0.0", "::", "[::]"].includes(Address))
+  if (isWildcardAddress(Address))
     throw new RollcallError("invalid_argument", `Invalid service address: no client can reach ${Address}`);
   const host = hostIn(Address) ?? nodeHost;
   const tags = [...new Set(Tags)].filter((tag) => tag !== "");
@@ -116,7 +59,7 @@ function positionsOf(given: readonly string[], tags: readonly string[]): number[
 interface Labels {
   readonly Meta: Readonly<Record<string, string>>;
   readonly TaggedAddresses?: object | null | undefined;
-  readonly Locality?: z.output<typeof localityField>;
+  readonly Locality?: ServiceFields["Locality"];
 }
 
 /** Whether consumers could choose a node by its metadata, or reach it at another address. consul-esm reads `external-`. */

@@ -9,7 +9,7 @@ import { getCACertificates, setDefaultCACertificates, type TLSSocket } from "nod
 import { expect, onTestFinished, test } from "vitest";
 import { CheckNetworks } from "../../../src/base/net/check-networks.ts";
 import { Prober } from "../../../src/serving/prober/probe.ts";
-import { checkFields } from "../../../src/protocols/consul/check-fields.ts";
+import { checkSchema } from "../../../src/protocols/consul/definition-schemas.ts";
 import { checkOf } from "../../../src/protocols/consul/check-definitions.ts";
 import type { ProbeCheck } from "../../../src/state/registry/checks.ts";
 import { certificatesFor } from "../../support/certificates.ts";
@@ -44,7 +44,7 @@ test("odd targets get the status that Consul gives them", async () => {
   const certificate = certificatesFor("target").of("target");
   for (const [name, [status, start]] of Object.entries({ ...oddTargets, ...targetsOfNewerConsul })) {
     const { definition } = checkOf(
-      checkFields.parse(await start(certificate)),
+      checkSchema.parse(await start(certificate)),
       { id: "c", name },
       "127.0.0.1",
     );

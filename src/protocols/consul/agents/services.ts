@@ -16,6 +16,7 @@ import { checkStatuses, type Check, type Reach } from "../../../state/registry/c
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { nodesPlace, type Instance } from "../../../state/registry/model.ts";
 import { inNamespace, type ConsulCall } from "../call.ts";
+import { serviceShape } from "../definition-schemas.ts";
 import { factsOf } from "../facts.ts";
 import { fields, flagField, lenientBody, textField } from "../fields.ts";
 import { withRepeats } from "../instances.ts";
@@ -31,7 +32,7 @@ import {
   updateNode,
   type CheckChanges,
 } from "../registration.ts";
-import { describeService, serviceFields } from "../service-definitions.ts";
+import { describeService } from "../service-definitions.ts";
 import { aliveReport } from "./heartbeats.ts";
 import { asSender, claimedNode } from "./ownership.ts";
 
@@ -52,7 +53,7 @@ const check = fields({ ...resultFields, Name: textField, Notes: textField, Type:
 const checkBody = body(check, lenientBody);
 const serviceBody = body(
   fields({
-    ...serviceFields,
+    ...serviceShape,
     ID: z.string().min(1),
     Name: z.string().min(1),
     Checks: z.array(check),
