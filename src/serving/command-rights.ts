@@ -70,6 +70,7 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
     case "addLogin":
     case "endLogins":
     case "expireLogins":
+    case "renewLogins":
     case "setAnonymous":
       return [["admin", clusterResource]];
     case "setQuota":

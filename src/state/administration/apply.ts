@@ -15,6 +15,7 @@ import {
   type AdministrationResult,
   type ChangeToken,
   type EndLogins,
+  type RenewLogins,
   type RotateToken,
   type SetQuota,
   type SetAnonymous,
@@ -45,6 +46,7 @@ function carryOut(context: Context, command: AdministrationCommand): Failure | n
   if (command.kind === "setAnonymous") return setAnonymous(context, command);
   if (command.kind === "addToken") return addToken(context, command);
   if (command.kind === "addLogin") return addLogin(context, command);
+  if (command.kind === "renewLogins") return renewLogins(context, command);
   if (command.kind === "endLogins") return endLogins(context, command);
   if (command.kind === "expireLogins") {
     context.logins.removeAll((login) => hasExpired(login, command.until));
@@ -111,7 +113,7 @@ function changeToken(context: Context, token: Token, change: ChangeToken): Failu
 
 function addLogin(context: Context, command: AddLogin): Failure | null {
   const { tokens, logins, at } = context;
-  const { digest, token, person, lifetimeMs } = command;
+  const { digest, token, person, lifetimeMs, isRenewable } = command;
   const fault = digestFault(context, digest) ?? loginFault(command);
   if (fault !== null) return fault;
   const stored = tokens.named(token);
@@ -120,7 +122,10 @@ function addLogin(context: Context, command: AddLogin): Failure | null {
   if (hasExpired(stored.secret, at))
     return failure("conflict", `the token ${token} has expired; rotate it first`);
   const all = logins.all();
-  const own = all.filter((login) => login.person.id === person.id);
+  // A renewable login is in use however old it is, so it is never replaced.
+  const own = isRenewable
+    ? []
+    : all.filter((login) => login.person.id === person.id && login.renewalMs === undefined);
   // Dead pods never log out, and their logins must not keep out the living ones.
   const replaced = own.length < administrationLimits.loginsPerPerson ? null : own.reduce(olderLogin);
   const kept = all.filter((login) => login !== replaced);
@@ -132,9 +137,24 @@ function addLogin(context: Context, command: AddLogin): Failure | null {
   if (kept.length >= administrationLimits.logins)
     return failure("storage_full", `there are ${administrationLimits.logins} logins already; end some`);
   if (replaced !== null) logins.removeAll((login) => login === replaced);
-  // On a full second, so that members review their open watches at most once a second for expired logins.
-  const expiresAt = Math.ceil((at + lifetimeMs) / 1_000) * 1_000;
-  logins.add({ digest, token, person, createdAt: at, expiresAt });
+  const renewal = isRenewable && { renewalMs: lifetimeMs };
+  logins.put({ digest, token, person, createdAt: at, ...expiryOf(at, lifetimeMs), ...renewal });
+  return null;
+}
+
+/** On a full second, so that members review their open watches at most once a second for expired logins. */
+function expiryOf(at: number, lifetimeMs: number): Pick<Login, "expiresAt"> {
+  return { expiresAt: Math.ceil((at + lifetimeMs) / 1_000) * 1_000 };
+}
+
+function renewLogins({ logins, at }: Context, { digests }: RenewLogins): null {
+  for (const digest of digests) {
+    const login = logins.withDigest(digest);
+    if (login?.renewalMs === undefined || hasExpired(login, at)) continue;
+    const renewed = { ...login, ...expiryOf(at, login.renewalMs) };
+    // The clock of this member may be behind that of the last one.
+    if (renewed.expiresAt > login.expiresAt) logins.put(renewed);
+  }
   return null;
 }
 

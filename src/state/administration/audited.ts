@@ -30,6 +30,7 @@ import {
   administrationLimits,
   type AdministrationCommand,
   type ExpireLogins,
+  type RenewLogins,
 } from "./commands.ts";
 import type { Action } from "./view.ts";
 
@@ -144,7 +145,7 @@ function sharedStart(left: string, right: string): string {
 
 /** The commands that are one action each. */
 type ActionCommand =
-  | Exclude<AdministrationCommand, ExpireLogins>
+  | Exclude<AdministrationCommand, ExpireLogins | RenewLogins>
   | SetSettings
   | SetOverride
   | RemoveService
@@ -152,7 +153,7 @@ type ActionCommand =
   | ReleaseHeld;
 
 const actionKinds = new Set<string>([
-  ...administrationKinds.filter((kind) => kind !== "expireLogins"),
+  ...administrationKinds.filter((kind) => kind !== "expireLogins" && kind !== "renewLogins"),
   "setSettings",
   "setOverride",
   "removeService",
@@ -201,7 +202,12 @@ export function actionOf(command: ActionCommand): Action {
     case "removeToken":
       return action("token.remove", command.name);
     case "addLogin":
-      return action("login.begin", command.person.id, lifetimeInWords(command.lifetimeMs));
+      return action(
+        "login.begin",
+        command.person.id,
+        lifetimeInWords(command.lifetimeMs),
+        command.isRenewable ? "renewed while in use" : null,
+      );
     case "endLogins":
       return action("login.end", command.personId, command.digest === null ? "all logins" : null);
     case "setAnonymous": {

@@ -20,8 +20,12 @@ export function administrationFields(command: AdministrationCommand): readonly u
     }
     case "removeToken":
       return [command.name];
-    case "addLogin":
-      return [command.digest, command.token, ...personFields(command.person), command.lifetimeMs];
+    case "addLogin": {
+      const { digest, token, person, lifetimeMs, isRenewable } = command;
+      return [digest, token, ...personFields(person), lifetimeMs, ...(isRenewable ? [true] : [])];
+    }
+    case "renewLogins":
+      return [command.digests];
     case "endLogins":
       return [command.personId, command.digest];
     case "expireLogins":
@@ -67,7 +71,10 @@ export function readAdministration(
         token: fields.text(),
         person: readPerson(fields),
         lifetimeMs: fields.integer(),
+        ...(fields.hasMore() && fields.boolean() && { isRenewable: true as const }),
       };
+    case "renewLogins":
+      return { kind, digests: fields.list("digests", (item) => item.text()) };
     case "endLogins":
       return { kind, personId: fields.text(), digest: fields.textOrNull() };
     case "expireLogins":

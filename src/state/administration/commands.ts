@@ -17,7 +17,7 @@ export const administrationLimits = {
   tokenMsMax: 315_360_000_000,
   logins: 20_000,
   loginsPerToken: 5_000,
-  /** A further login ends the oldest one. All pods of a service account are one person. */
+  /** A further login ends the oldest one. All pods of a service account are one person. Renewable logins do not count. */
   loginsPerPerson: 1_000,
   loginMsMax,
   personIdChars: 512,
@@ -78,6 +78,13 @@ export interface AddLogin {
   readonly token: string;
   readonly person: Person;
   readonly lifetimeMs: number;
+  readonly isRenewable?: true;
+}
+
+/** Starts the lifetime of these logins again. It skips those that have ended or are not renewable, and is not audited. */
+export interface RenewLogins {
+  readonly kind: "renewLogins";
+  readonly digests: readonly string[];
 }
 
 /** Fails with `not_found` if there is no such login. */
@@ -119,6 +126,7 @@ export type AdministrationCommand =
   | ChangeToken
   | RemoveToken
   | AddLogin
+  | RenewLogins
   | EndLogins
   | ExpireLogins
   | SetAnonymous
@@ -131,6 +139,7 @@ export const administrationKinds = [
   "changeToken",
   "removeToken",
   "addLogin",
+  "renewLogins",
   "endLogins",
   "expireLogins",
   "setAnonymous",

@@ -18,8 +18,9 @@ export class LoginRecord extends Recorded {
   }
 
   override recordValue(): readonly unknown[] {
-    const { digest, token, person, createdAt, expiresAt } = this.login;
-    return [digest, token, ...personFields(person), createdAt, expiresAt];
+    const { digest, token, person, createdAt, expiresAt, renewalMs } = this.login;
+    const fields = [digest, token, ...personFields(person), createdAt, expiresAt];
+    return renewalMs === undefined ? fields : [...fields, renewalMs];
   }
 
   static read(fields: FieldReader): LoginRecord {
@@ -29,6 +30,7 @@ export class LoginRecord extends Recorded {
       person: readPerson(fields),
       createdAt: fields.integer(),
       expiresAt: fields.integer(),
+      ...(fields.hasMore() && { renewalMs: fields.integer() }),
     });
   }
 }
@@ -57,7 +59,7 @@ export class Logins implements LoginsView {
     return logins;
   }
 
-  add(login: Login): void {
+  put(login: Login): void {
     const record = new LoginRecord(login);
     this.load(record);
     this.#changed.put(record);

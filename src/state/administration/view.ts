@@ -26,7 +26,7 @@ export interface Token {
   readonly previous: Secret | null;
 }
 
-/** One more secret of a stored token. Never changed. */
+/** One more secret of a stored token. Never changed, only replaced. */
 export interface Login extends Secret {
   /** The name of the token. */
   readonly token: string;
@@ -34,6 +34,8 @@ export interface Login extends Secret {
   /** Wall clock, ms since 1970. */
   readonly createdAt: number;
   readonly expiresAt: number;
+  /** Only for a renewable login: how long it lasts after each renewal. */
+  readonly renewalMs?: number;
 }
 
 export interface LoginsView {

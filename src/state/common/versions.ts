@@ -153,6 +153,8 @@ export const ruleVersions = {
   leaderDecides: 10,
   /** A history names the person of a login with the id, and not only by name. */
   personIdsInHistories: 10,
+  /** A login may be renewable, and the command `renewLogins`. */
+  renewableLogins: 10,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -228,6 +228,7 @@ function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrite
     case "addLogin":
     case "endLogins":
     case "expireLogins":
+    case "renewLogins":
     case "setAnonymous":
     case "setQuota":
     case "recordAction": {

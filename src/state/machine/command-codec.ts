@@ -113,6 +113,7 @@ export const kindNumbers = {
   addLogin: 37,
   endLogins: 38,
   expireLogins: 39,
+  renewLogins: 40,
 } as const satisfies Record<CommandKind, number>;
 
 /** The result is a copy, because log entries live long and the encoder's buffer holds much else. */
@@ -300,6 +301,7 @@ function commandFields(command: Command): readonly unknown[] {
     case "addLogin":
     case "endLogins":
     case "expireLogins":
+    case "renewLogins":
     case "setAnonymous":
     case "setQuota":
     case "recordAction":

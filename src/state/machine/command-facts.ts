@@ -39,6 +39,7 @@ const names: Readonly<Record<Command["kind"], string>> = {
   changeToken: "change of the token",
   removeToken: "removal of the token",
   addLogin: "login",
+  renewLogins: "renewal of logins",
   endLogins: "end of the login",
   expireLogins: "expiry of logins",
   setAnonymous: "change of the anonymous grants",
@@ -65,6 +66,7 @@ export function hasPriority({ kind }: Command): boolean {
     kind === "releaseHeld" ||
     kind === "deregister" ||
     kind === "removeToken" ||
+    kind === "renewLogins" ||
     kind === "endLogins" ||
     kind === "setAnonymous" ||
     kind === "renewLease" ||

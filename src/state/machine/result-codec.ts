@@ -82,6 +82,7 @@ function successFields(result: Success): readonly unknown[] {
     case "addLogin":
     case "endLogins":
     case "expireLogins":
+    case "renewLogins":
     case "setAnonymous":
     case "setQuota":
     case "recordAction":
@@ -164,6 +165,7 @@ function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
     case "addLogin":
     case "endLogins":
     case "expireLogins":
+    case "renewLogins":
     case "setAnonymous":
     case "setQuota":
     case "recordAction":

@@ -100,3 +100,34 @@ test("a history has the id of a person beside the name, once all members know th
     "on-call@example.com as shop",
   ]);
 });
+
+test("a renewal starts the lifetime again, but only of a renewable login that has not ended", () => {
+  const [job, late] = [login("job", { isRenewable: true }), login("late", { isRenewable: true })];
+  const ada = login("ada");
+  const renewAt = (ms: number, ...renewed: readonly AddLogin[]): void => {
+    const digests = [...renewed.map((one) => one.digest), digest(0)];
+    harness.entry(anEnvelope({ kind: "renewLogins", digests }, { at: at + ms }));
+    harness.restart();
+  };
+  for (const one of [job, late, ada]) harness.ok(one);
+  renewAt(50_000, job, ada);
+  renewAt(60_000, job, late);
+  renewAt(10_000, job);
+  const { logins } = harness.registry.administration;
+  expect([job, late, ada].map((one) => logins.withDigest(one.digest)!.expiresAt - at)).toEqual([
+    120_000, 60_000, 60_000,
+  ]);
+});
+
+test("a job with more allocations than a person may have logins loses none of them", () => {
+  const logins = Array.from({ length: limits.loginsPerPerson + 1 }, () =>
+    login("job", { isRenewable: true }),
+  );
+  harness.entry(...[...logins, login("job")].map((one) => anEnvelope(one)));
+  expect(names()).toHaveLength(limits.loginsPerPerson + 2);
+});
+
+test("no login is renewable while a member runs 1.1.0", () => {
+  expect(versionOf(login("job", { isRenewable: true }))).toBe(10);
+  expect(versionOf({ kind: "renewLogins", digests: [] })).toBe(10);
+});

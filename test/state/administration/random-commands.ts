@@ -37,13 +37,18 @@ export const administration = {
     endsPrevious: fc.boolean(),
   }),
   removeToken: fc.record({ kind: fc.constant("removeToken" as const), name }),
-  addLogin: fc.record({
-    kind: fc.constant("addLogin" as const),
-    digest,
-    token: name,
-    person,
-    lifetimeMs: ms,
-  }),
+  addLogin: fc.record(
+    {
+      kind: fc.constant("addLogin" as const),
+      digest,
+      token: name,
+      person,
+      lifetimeMs: ms,
+      isRenewable: fc.constant(true as const),
+    },
+    { requiredKeys: ["kind", "digest", "token", "person", "lifetimeMs"] },
+  ),
+  renewLogins: fc.record({ kind: fc.constant("renewLogins" as const), digests: fc.array(digest) }),
   endLogins: fc.record({ kind: fc.constant("endLogins" as const), personId, digest: fc.option(digest) }),
   expireLogins: fc.record({ kind: fc.constant("expireLogins" as const), until: fc.nat(3_000) }),
   setAnonymous: fc.record({

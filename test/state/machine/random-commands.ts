@@ -356,6 +356,7 @@ const weights: Record<CommandKind, number> = {
   addLogin: 1,
   endLogins: 1,
   expireLogins: 1,
+  renewLogins: 1,
   setAnonymous: 1,
   setQuota: 1,
   recordAction: 1,
