@@ -39,6 +39,7 @@ import { CertificateExpiry } from "./certificate-expiry.ts";
 import { CredentialFiles, readCredentials, type Credentials } from "./credentials.ts";
 import { connectionsWithin, filesNeeded, openFilesMax } from "./open-files.ts";
 import { HeldExpiry } from "../serving/held-expiry.ts";
+import { LoginRenewals, renewalsEveryMs } from "../serving/login-renewals.ts";
 import { LoginExchange } from "../serving/logins/exchange.ts";
 import { loginExpiryEveryMs, removeExpiredLogins } from "../serving/logins/ending.ts";
 import { unknownStaleMs } from "../serving/member.ts";
@@ -183,6 +184,9 @@ export class Member {
     this.#core.every("renewals of permanent instances", permanentRenewalMs, renewPermanentInstances);
     this.#core.shared(LoginExchange).setIssuers(access.issuers);
     this.#core.whileLeader("expiry of logins", loginExpiryEveryMs, removeExpiredLogins);
+    this.#core.every("renewal of logins", renewalsEveryMs, (own) =>
+      own.core.shared(LoginRenewals).renew(own),
+    );
     this.#core.every("counts of requests", 1_000, ({ core }) => core.requests.age());
     this.#core.every("search for wiped members", wipedPeersEveryMs, () =>
       wiped.ask(this.#replica?.status.membership.members ?? []),

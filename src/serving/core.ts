@@ -22,6 +22,7 @@ import {
 import type { MemberFacts } from "./member.ts";
 import { Overload, type OverloadOptions } from "./overload/overload.ts";
 import { policies, type Policy } from "./policy.ts";
+import { LoginRenewals } from "./login-renewals.ts";
 import { RequestCounts } from "./request-counts.ts";
 import { RunningMember } from "./running-member.ts";
 import { Slot } from "./slot.ts";
@@ -170,6 +171,8 @@ export class MemberCore implements ServingCore {
       slot.isTokenCounted = true;
       this.requests.addToken(caller.name);
     }
+    const login = identity.token?.login;
+    if (login?.renewalMs !== undefined) this.shared(LoginRenewals).noteUse(login);
     this.#mustHaveRight(caller, policy);
     this.#running?.sendingAway.refuseStaleRead(request.protocol, policy);
     const rateLimits = this.overload[request.isDatagram === true ? "datagramRateLimits" : "rateLimits"];

@@ -39,9 +39,10 @@ export const notAsked: Readonly<Record<string, readonly string[]>> = {
     "native /v1/whoami",
     ...ofZooKeeper("whoAmI getEphemerals checkWatches"),
   ],
-  "it begins or ends the caller's own login": ["login", "logout", "sign-in"].map(
-    (path) => `native POST /v1/${path}`,
-  ),
+  "it begins or ends the caller's own login": [
+    ...["login", "logout", "sign-in"].map((path) => `native POST /v1/${path}`),
+    ...["login", "logout"].map((path) => `consul POST /v1/acl/${path}`),
+  ],
   "it is the whole state, for operators of the cluster": ["native /v1/cluster/backup"],
   "it sends nothing until there is something to show, so there is no response to judge": [
     "etcd /v3/watch",
@@ -126,6 +127,7 @@ export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
         "native /v1/clients",
         "native /v1/services/{service}/consumers",
       ],
+      "it tells only about the caller's token, which is in the token file": ["consul /v1/acl/token/self"],
       "it says only what to read again": [
         "nacos ConfigBatchListenRequest",
         "nacos POST /nacos/v1/cs/configs/listener",

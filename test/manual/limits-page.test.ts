@@ -78,7 +78,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Grants of a stored token": count(administration.grantsPerToken),
     Logins: count(administration.logins),
     "Logins with one token": count(administration.loginsPerToken),
-    "Logins of one person": `${count(administration.loginsPerPerson)}; a further one ends the oldest`,
+    "Logins of one person": `${count(administration.loginsPerPerson)}; a further one ends the oldest. Those of Nomad do not count`,
     "Lifetime of a login": time(administration.loginMsMax),
     Quotas: count(administration.quotas),
     "Record of clients, on each member": size(clientLimits.bytes),

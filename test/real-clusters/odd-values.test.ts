@@ -29,6 +29,8 @@ const leftOut = [
   /\/(?:eureka\/v2|nacos\/v[23]|v3alpha|v3beta)\/|\/v3\/kv\/lease\/|\/_geerpc_\/|\/_rpc_\/registry$/,
   // They make no command from their fields.
   /\/v1\/cluster\/|\/v1\/backup|\/v3\/maintenance\/|\/v1\/(?:logout|sign-in)$/,
+  // Only the claims of a JWT reach the state, as in `POST /v1/login`.
+  /\/v1\/acl\/log(?:in|out)$/,
   // It unpacks a ZIP file, and publishes each configuration like the other routes.
   /\/configurations\/import/,
 ];

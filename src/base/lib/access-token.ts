@@ -79,8 +79,13 @@ export interface AccessToken {
   readonly namespace: string | null;
   /** The prefix of the services that `rights` cover; null for all. */
   readonly servicePrefix: string | null;
-  /** Set if the secret is a login. `expiresAt`: wall clock, ms since 1970. */
-  readonly login?: { readonly person: Person; readonly expiresAt: number };
+  /** Set if the secret is a login. `expiresAt`: wall clock, ms since 1970. `renewalMs`: set if it is renewable. */
+  readonly login?: {
+    readonly digest: string;
+    readonly person: Person;
+    readonly expiresAt: number;
+    readonly renewalMs?: number;
+  };
   /** In addition to `rights`. */
   readonly grants?: readonly Grant[];
 }

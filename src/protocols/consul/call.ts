@@ -83,7 +83,7 @@ export function consulRoute(
   return { ...route(method, path, policy, open), tokenOf, refusal };
 }
 
-function tokenOf({ headers, url = "" }: IncomingMessage): string {
+export function tokenOf({ headers, url = "" }: IncomingMessage): string {
   return String(headers["x-consul-token"] ?? new URLSearchParams(queryOf(url)).get("token") ?? "");
 }
 
@@ -132,7 +132,7 @@ function consistencyOf(call: HttpCall): ConsulCall["consistency"] {
 }
 
 /** Errors are plain text. Clients try again only after a 500. */
-function refusal({ code, message }: RollcallError): HttpResponse {
+export function refusal({ code, message }: RollcallError): HttpResponse {
   const { status } = problemKinds[code];
   if (code === "no_leader") return text(500, "No cluster leader");
   // Terraform and OpenTofu split their state only after an error with these words.

@@ -28,6 +28,7 @@ export class Directory {
   readonly #byName = new MultiMap<Instance>();
   /** The services and the node itself, by the name of the node in lower case. */
   readonly #byNode = new Map<string, Set<Instance>>();
+  readonly #byLogin = new MultiMap<Instance>();
   readonly #removed: RemovedIndex;
   #failures = 0;
 
@@ -36,7 +37,7 @@ export class Directory {
       isOfConsul(instance) ? [...namesOf(instance), nameOfNode(factsOf(instance).node)] : [],
     );
     this.#index = new CurrentIndex(core, null, () => {
-      for (const map of [this.#byKey, this.#byName, this.#byNode]) map.clear();
+      for (const map of [this.#byKey, this.#byName, this.#byNode, this.#byLogin]) map.clear();
       this.#removed.rebuild();
       this.#failures += 1;
       return {
@@ -91,6 +92,12 @@ export class Directory {
     return first === undefined ? null : factsOf(first).node;
   }
 
+  /** Whether a service was registered with the login that has this `loginId`. */
+  hasLogin(id: string): boolean {
+    this.#index.now();
+    return this.#byLogin.get(id).length > 0;
+  }
+
   #replace(key: InstanceKey, instance: Instance | null): void {
     const known = this.#byKey.get(keyText(key));
     if (known !== undefined) {
@@ -106,6 +113,8 @@ export class Directory {
     if (!isOfConsul(instance) || isCopy(instance.declared.metadata)) return;
     this.#byKey.set(keyText(instance), instance);
     for (const name of namesOf(instance)) this.#byName.add(name, instance);
+    const { login } = factsOf(instance);
+    if (login !== undefined) this.#byLogin.add(login, instance);
     const node = factsOf(instance).node.toLowerCase();
     this.#byNode.set(node, (this.#byNode.get(node) ?? new Set()).add(instance));
   }
@@ -113,6 +122,8 @@ export class Directory {
   #delete(known: Instance): void {
     this.#byKey.delete(keyText(known));
     for (const name of namesOf(known)) this.#byName.delete(name, known);
+    const { login } = factsOf(known);
+    if (login !== undefined) this.#byLogin.delete(login, known);
     const node = factsOf(known).node.toLowerCase();
     const neighbours = this.#byNode.get(node);
     neighbours?.delete(known);

@@ -43,6 +43,8 @@ const storedFacts = z.object({
   hasNodeLabels: z.boolean().optional(),
   /** The agent of its node has registered this service. */
   isOfAgent: z.boolean().optional(),
+  /** The `loginId` of the renewable login that registered this service. It keeps that login alive. */
+  login: z.string().optional(),
   /** For the node of an agent: see `agents/ownership.ts`. `owner` is the name of a token. */
   agent: z
     .object({
@@ -139,6 +141,11 @@ function readFacts(instance: Instance): Facts {
   const plain = id.replace(/@[^@]+$/, "");
   const node = instance.node ?? readUntyped(instance).node ?? declared.host;
   return { id: isAmbiguous(plain, service, declared.port) ? plain : id, node };
+}
+
+/** Everybody who may read the service sees it. The other 192 bits of the digest stay unknown. */
+export function loginId({ digest }: { readonly digest: string }): string {
+  return digest.slice(0, 16);
 }
 
 /** An id made only of the name and the port, like Spring's, is the same on all machines. */

@@ -1,5 +1,6 @@
 /** The gateway for Consul clients. */
 
+import { renewalsEveryMs } from "../../serving/login-renewals.ts";
 import type { Gateway } from "../gateway.ts";
 
 export const gateway: Gateway = {
@@ -8,6 +9,8 @@ export const gateway: Gateway = {
     const { dnsRoute } = await import("../dns/over-http.ts");
     const { endFailedSessions } = await import("./keys/session-data.ts");
     const { countLockDelays } = await import("./keys/lock-delay.ts");
+    const { noteRegisteredLogins } = await import("./logins.ts");
+    core.every("logins of services", renewalsEveryMs, noteRegisteredLogins);
     endFailedSessions(core);
     countLockDelays(core);
     await serveHttp(listen, [

@@ -17,7 +17,7 @@ import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state
 import { serviceResource, clusterResource } from "../../serving/rights.ts";
 import { SharedWrites } from "../../serving/shared-writes.ts";
 import type { ConsulCall } from "./call.ts";
-import { factsOf, isAmbiguous, type Facts } from "./facts.ts";
+import { factsOf, isAmbiguous, loginId, type Facts } from "./facts.ts";
 import { nodeRecord, allOn } from "./lookup.ts";
 import { mustOwnCheck, mustWriteService, reachOf } from "./node-rights.ts";
 import { describeMachine, type Described } from "./service-definitions.ts";
@@ -53,7 +53,7 @@ export async function putService(
   if (present !== null) caller.must("write", serviceResource(present));
   mustWriteService(call, name);
   const key = present?.service === name ? keyOf(present) : freeKey(call, name, described);
-  const written = await put(call, key, described, present, changes);
+  const written = await put(call, key, withLogin(caller, described, present), present, changes);
   if (present?.drain && written.drain === null) {
     const drain = { changes: { drained: true }, reason: present.drain.reason };
     await caller.write({ kind: "patch", ...key, ...drain, incarnation: null, ifRevision: null });
@@ -65,6 +65,13 @@ export async function putService(
   const removed = directory.findRemoved("service", namespace, described.facts.node, described.facts.id);
   await removeAll(call, [...older, ...writable(call, removed)]);
   return written;
+}
+
+/** An agent needs the token of a service again for each change, which may come months later. */
+function withLogin({ token }: Caller, described: Described, present: Instance | null): Described {
+  const login =
+    token?.login?.renewalMs === undefined ? present && factsOf(present).login : loginId(token.login);
+  return login ? { ...described, facts: { ...described.facts, login } } : described;
 }
 
 /** Another team's removed service is listed nowhere, so it must not make a request fail. */

@@ -25,6 +25,7 @@ import { agentRights } from "./agent-rights.ts";
 import { nothing } from "./blocking.ts";
 import { consulRoute, type ConsulCall } from "./call.ts";
 import { transact } from "./keys/transaction.ts";
+import { loginRoutes, noAcls } from "./logins.ts";
 import { withoutToken } from "./without-token.ts";
 
 type Entry = readonly [method: Method, path: string, policy: Policy, handle: Handler<ConsulCall>];
@@ -116,12 +117,15 @@ const entries: readonly Entry[] = [
   ["GET", "session/node/{node}", readKeys, sessions.sessionsOnNode],
 ];
 
-const noAcls = [401, "ACL support disabled"] as const;
-const noMesh = [500, "Connect must be enabled in order to use this endpoint"] as const;
-const noAgent = [404, `A member is not an agent, and has no gossip. See ${rollcall} member`] as const;
+function refused(status: number, why: string): Handler<ConsulCall> {
+  return () => text(status, why);
+}
+
+const noMesh = refused(500, "Connect must be enabled in order to use this endpoint");
+const noAgent = refused(404, `A member is not an agent, and has no gossip. See ${rollcall} member`);
 /**
- * Parts of Consul that are missing here, and the errors that clients get. For ACLs and the mesh it is the error of a
- * Consul that is set up without them, which clients know.
+ * Parts of Consul that are missing here, and the errors that clients get. For the mesh it is the error of a Consul that
+ * is set up without it, which clients know.
  */
 const missing = {
   "acl/{rest*}": noAcls,
@@ -132,15 +136,10 @@ const missing = {
   "agent/force-leave/{rest*}": noAgent,
   "agent/leave": noAgent,
   "agent/reload": noAgent,
-  snapshot: [404, `Save a backup with ${rollcall} backup`],
-} as const;
-const refusals = Object.entries(missing).flatMap(([path, [status, why]]) =>
-  (["GET", "PUT", "POST", "DELETE"] as const).map((method): Entry => [
-    method,
-    path,
-    inspectMember,
-    () => text(status, why),
-  ]),
+  snapshot: refused(404, `Save a backup with ${rollcall} backup`),
+};
+const refusals = Object.entries(missing).flatMap(([path, refuse]) =>
+  (["GET", "PUT", "POST", "DELETE"] as const).map((method): Entry => [method, path, inspectMember, refuse]),
 );
 
 /** `datacenter`: the name that clients know the cluster by. */
@@ -150,5 +149,5 @@ export function consulRoutes(datacenter: string): readonly Route[] {
     const served = method === "GET" ? withoutToken(path, policy, handle) : ([policy, handle] as const);
     return consulRoute(method, `/v1/${path}`, ...served, datacenter);
   });
-  return [...api, ...["/", "/ui", "/ui/{page*}"].map(consoleLink)];
+  return [...loginRoutes(datacenter), ...api, ...["/", "/ui", "/ui/{page*}"].map(consoleLink)];
 }

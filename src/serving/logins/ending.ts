@@ -13,8 +13,7 @@ export async function logOut(caller: Caller, limits?: WriteLimits): Promise<Pers
       "conflict",
       "This request has no login. Only an administrator can remove a token.",
     );
-  const { person } = token.login;
-  const digest = Buffer.from(token.sha256).toString("hex");
+  const { person, digest } = token.login;
   await caller.unrestricted.write({ kind: "endLogins", personId: person.id, digest }, limits);
   return person;
 }

@@ -6,7 +6,9 @@ import type { Json } from "../../api/types.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { IssuerSettings } from "../../base/lib/issuer.ts";
 import { loginPrefix } from "../../base/lib/person.ts";
+import type { Login } from "../../state/administration/view.ts";
 import type { Caller, Core, WriteLimits } from "../contract.ts";
+import { preview } from "../input/invalid.ts";
 import { RefusalLog } from "../refusals.ts";
 import type { Issuer } from "./issuer.ts";
 import type { Libraries } from "./libraries.ts";
@@ -16,7 +18,13 @@ import type { SignInResult, Verified } from "./sign-in.ts";
 /** Each holds a slot and perhaps a connection, and a slow issuer must not take those of other requests. */
 const waitingMax = 64;
 
-export type LoginRequest = ({ readonly jwt: string } | { readonly signIn: SignInResult }) & {
+interface OfJob {
+  readonly jwt: string;
+  /** Only for Consul's login: the name of the issuer. */
+  readonly authMethod?: string;
+}
+
+export type LoginRequest = (OfJob | { readonly signIn: SignInResult }) & {
   /** For a person whom several rules admit. Default: the token of the first. */
   readonly token?: string | undefined;
 };
@@ -85,11 +93,19 @@ export class LoginExchange {
       const { token, lifetimeMs } = rule;
       const secret = loginPrefix + randomBytes(24).toString("base64url");
       const digest = hash("sha256", secret);
-      await caller.addLogin({ kind: "addLogin", digest, token, person, lifetimeMs }, limits);
-      const login = this.#core.own.view.administration.logins.withDigest(digest);
+      // Nomad logs in once for the life of an allocation. Any other JWT must not buy a login without an end.
+      const renewal = "authMethod" in request &&
+        "nomad_namespace" in claims && { isRenewable: true as const };
+      await caller.addLogin({ kind: "addLogin", digest, token, person, lifetimeMs, ...renewal }, limits);
+      const login = this.withDigest(digest);
       if (login === null) throw new RollcallError("conflict", "The login has been ended meanwhile.");
       return { secret, token, tokens, person, expiresAt: new Date(login.expiresAt).toISOString() };
     });
+  }
+
+  /** For the holder of the secret, who needs no right to read its own login. */
+  withDigest(digest: string): Login | null {
+    return this.#core.own.view.administration.logins.withDigest(digest);
   }
 
   async #verify(
@@ -98,7 +114,7 @@ export class LoginExchange {
   ): Promise<readonly [IssuerSettings, Verified]> {
     const issuer =
       "jwt" in request
-        ? libraries.issuerOf(request.jwt, issuers)
+        ? (authMethodIn(issuers, request) ?? libraries.issuerOf(request.jwt, issuers))
         : signInIssuer(issuers, request.signIn.issuer);
     const verified = await this.#waitFor(issuer, async () =>
       "jwt" in request
@@ -160,6 +176,16 @@ export class LoginExchange {
     }
     return { libraries, issuers };
   }
+}
+
+function authMethodIn(issuers: readonly Issuer[], { authMethod }: OfJob): Issuer | null {
+  if (authMethod === undefined) return null;
+  const found = issuers.find(({ settings }) => settings.name === authMethod);
+  if (found !== undefined) return found;
+  throw new RollcallError(
+    "not_found",
+    `No issuer in this member's token file has the name of the auth method, ${preview(authMethod)}.`,
+  );
 }
 
 function signInIssuer(issuers: readonly Issuer[], name: string): Issuer {

@@ -166,11 +166,12 @@ async function discover(settings: IssuerSettings): Promise<openId.ServerMetadata
 
 const expired = 'its claim "exp" is in the past';
 
-function faultInWords(error: unknown, { name, audience }: IssuerSettings): string {
+function faultInWords(error: unknown, { name, issuer, audience }: IssuerSettings): string {
   if (error instanceof errors.JWTExpired) return expired;
   if (error instanceof errors.JWTClaimValidationFailed) {
     const { claim, reason } = error;
     if (reason === "missing") return `its claim "${claim}" is missing`;
+    if (claim === "iss") return `its claim "iss" is not ${JSON.stringify(issuer)}`;
     if (claim === "aud") return `its claim "aud" does not have ${JSON.stringify(audience)}`;
     return claim === "nbf" && reason === "check_failed"
       ? 'its claim "nbf" is in the future'
