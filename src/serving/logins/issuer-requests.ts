@@ -13,7 +13,7 @@ import { hostLookups } from "../../base/net/host-lookups.ts";
 import { readBody } from "../../base/net/read-body.ts";
 import { hostOf, proxyFor, serverNameOf, tunnel } from "./proxy.ts";
 
-export const issuerLimits = { timeoutMs: 5_000, responseBytesMax: 1024 * 1024 } as const;
+const issuerLimits = { timeoutMs: 5_000, responseBytesMax: 1024 * 1024 } as const;
 
 /** Read at each use, because Kubernetes replaces such files while a pod runs. */
 export async function textOfFile(path: string): Promise<string> {
@@ -27,7 +27,7 @@ interface IssuerRequest {
 }
 
 /**
- * `fetch` for the two libraries. Node's own has no option for a CA, and no bound on the size of a response. It follows
+ * `fetch` for the keys and for `openid-client`. Node's own has no option for a CA, and no bound on the size of a response. It follows
  * no redirect.
  */
 export async function askIssuer(
@@ -40,7 +40,8 @@ export async function askIssuer(
   const proxy = proxyFor(target);
   const options = {
     method,
-    headers: Object.fromEntries(new Headers(headers)),
+    // Some firewalls refuse a request without a user agent.
+    headers: { "user-agent": "rollcall", ...Object.fromEntries(new Headers(headers)) },
     lookup,
     signal: AbortSignal.timeout(issuerLimits.timeoutMs),
     ...(caFile !== null && { ca: await textOfFile(caFile) }),

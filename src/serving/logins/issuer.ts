@@ -1,22 +1,20 @@
 /** One issuer: finds its keys, and verifies its JWTs. This file and its imports are loaded only when there is one. */
 
 import {
-  createLocalJWKSet,
-  createRemoteJWKSet,
-  customFetch,
   decodeJwt,
   errors,
   jwtVerify,
-  type JSONWebKeySet,
+  type JWTPayload,
   type JWTVerifyGetKey,
-  type RemoteJWKSet,
+  type JWTVerifyOptions,
 } from "jose";
 import { LRUCache } from "lru-cache";
 import * as openId from "openid-client";
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { IssuerSettings } from "../../base/lib/issuer.ts";
-import { askIssuer, issuerLimits, issuerUnavailable, reasonOf, textOfFile } from "./issuer-requests.ts";
+import { IssuerKeys, type KeySet } from "./issuer-keys.ts";
+import { askIssuer, issuerUnavailable, reasonOf, textOfFile } from "./issuer-requests.ts";
 import type { Claims } from "./rules.ts";
 
 /** Only asymmetric ones. With HS256 anybody who knows the public key could sign. */
@@ -40,12 +38,9 @@ export const clockToleranceSeconds = 60;
 /** For keys and the discovery document. A key that the issuer has withdrawn works for at most this long. */
 const keptMs = 600_000;
 
-/** A JWT with an unknown key makes the member fetch the keys, but not more often than this. */
-const refetchMs = 5_000;
-
 export class Issuer {
   readonly settings: IssuerSettings;
-  #remote: { readonly url: string; readonly keys: RemoteJWKSet } | null = null;
+  readonly #keys: IssuerKeys;
   readonly #discovered = new LRUCache<"metadata", openId.ServerMetadata>({
     max: 1,
     ttl: keptMs,
@@ -54,14 +49,14 @@ export class Issuer {
 
   constructor(settings: IssuerSettings) {
     this.settings = settings;
+    this.#keys = new IssuerKeys(() => this.#readKeys(), settings.keysFile === null ? keptMs : 0);
   }
 
   /** Rejects with `unavailable` if a login would fail now for want of the issuer, or of a file. */
   async check(): Promise<void> {
     const { signIn } = this.settings;
     try {
-      const keys = await this.#keys();
-      if ("reload" in keys) await keys.reload();
+      await this.#keys.current();
       if (signIn !== null) await this.metadata();
       if (signIn?.clientSecretFile) await textOfFile(signIn.clientSecretFile);
     } catch (error) {
@@ -84,33 +79,62 @@ export class Issuer {
       requiredClaims: ["exp", "sub"],
       clockTolerance: clockToleranceSeconds,
     };
-    const { payload } = await jwtVerify(jwt, this.#keyFor, options).catch((error: unknown) => {
-      throw error instanceof RollcallError ? error : refusal(faultInWords(error, this.settings));
-    });
-    if (payload.exp! * 1_000 <= Date.now()) throw refusal(expired);
-    return payload;
+    const claims = await this.#verify(jwt, options, () => this.#keys.current())
+      .catch((error: unknown) => {
+        // A file may be half written.
+        const isFileAtFault = this.settings.keysFile !== null && error instanceof RollcallError;
+        if (!isFileAtFault && !hasOtherKey(error)) throw error;
+        return this.#verify(jwt, options, () => this.#keys.newest());
+      })
+      .catch((error: unknown) => {
+        throw error instanceof RollcallError ? error : refusal(faultInWords(error, this.settings));
+      });
+    if (claims.exp! * 1_000 <= Date.now()) throw refusal(expired);
+    return claims;
   }
 
-  readonly #keyFor: JWTVerifyGetKey = async (header, jwt) => {
+  async #verify(jwt: string, options: JWTVerifyOptions, keys: () => Promise<KeySet>): Promise<JWTPayload> {
+    const keyFor: JWTVerifyGetKey = async (header, token) => {
+      try {
+        return await (
+          await keys()
+        )(header, token);
+      } catch (error) {
+        const isOfJwt =
+          error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWKSMultipleMatchingKeys;
+        throw isOfJwt ? error : issuerUnavailable(this.settings, error);
+      }
+    };
     try {
-      return await (
-        await this.#keys()
-      )(header, jwt);
+      return (await jwtVerify(jwt, keyFor, options)).payload;
     } catch (error) {
-      const isOfJwt =
-        error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWKSMultipleMatchingKeys;
-      throw isOfJwt ? error : issuerUnavailable(this.settings, error);
+      if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
+      // During a rotation, both keys fit a JWT that names no key.
+      for await (const key of error) {
+        const verified = await jwtVerify(jwt, key, options).catch((failure: unknown) => {
+          if (!hasOtherKey(failure)) throw failure;
+        });
+        if (verified !== undefined) return verified.payload;
+      }
+      throw new errors.JWSSignatureVerificationFailed();
     }
-  };
+  }
 
-  async #keys(): Promise<ReturnType<typeof createLocalJWKSet> | RemoteJWKSet> {
-    const { keysFile, keysUrl } = this.settings;
-    if (keysFile !== null) return createLocalJWKSet(JSON.parse(await textOfFile(keysFile)) as JSONWebKeySet);
+  async #readKeys(): Promise<string> {
+    const { keysFile, keysUrl, keysTokenFile } = this.settings;
+    if (keysFile !== null) return textOfFile(keysFile);
     const url = keysUrl ?? (await this.metadata()).jwks_uri;
     if (url === undefined) throw new Error("its discovery document has no jwks_uri");
-    if (this.#remote?.url !== url) this.#remote = { url, keys: remoteKeys(this.settings, url) };
-    return this.#remote.keys;
+    const headers = {
+      accept: "application/json, application/jwk-set+json",
+      ...(keysTokenFile !== null && { authorization: `Bearer ${await textOfFile(keysTokenFile)}` }),
+    };
+    return (await askIssuer(this.settings, url, { method: "GET", headers })).text();
   }
+}
+
+function hasOtherKey(error: unknown): boolean {
+  return error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWSSignatureVerificationFailed;
 }
 
 /** The issuer that the JWT claims to come from. Throws `unauthenticated` if there is none. */
@@ -132,20 +156,6 @@ function unverifiedClaims(jwt: string): Claims {
   } catch {
     throw refusal("it is not three parts of base64url with dots between them");
   }
-}
-
-function remoteKeys(settings: IssuerSettings, url: string): RemoteJWKSet {
-  const { keysTokenFile } = settings;
-  return createRemoteJWKSet(new URL(url), {
-    cacheMaxAge: keptMs,
-    cooldownDuration: refetchMs,
-    timeoutDuration: issuerLimits.timeoutMs,
-    [customFetch]: async (_url, request) => {
-      if (keysTokenFile !== null)
-        request.headers.set("authorization", `Bearer ${await textOfFile(keysTokenFile)}`);
-      return askIssuer(settings, url, request);
-    },
-  });
 }
 
 async function discover(settings: IssuerSettings): Promise<openId.ServerMetadata> {
@@ -178,8 +188,7 @@ function faultInWords(error: unknown, { name, issuer, audience }: IssuerSettings
       : `its claim "${claim}" is wrong`;
   }
   if (error instanceof errors.JOSEAlgNotAllowed) return `its algorithm is none of ${algorithms.join(", ")}`;
-  if (error instanceof errors.JWKSNoMatchingKey)
-    return `the issuer "${name}" has no key for it. If the key is new, try again in ${refetchMs / 1_000} s`;
+  if (error instanceof errors.JWKSNoMatchingKey) return `the issuer "${name}" has no key for it`;
   return shorten(200, reasonOf(error));
 }
 

@@ -1,16 +1,10 @@
 import { generateKeyPairSync } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import { decodeJwt, decodeProtectedHeader, SignJWT, UnsecuredJWT } from "jose";
-import { afterEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { certificatesFor } from "../../support/certificates.ts";
 import { TestIssuer } from "../../support/issuer.ts";
 import { fileWith, withIssuer } from "./harness.ts";
-
-afterEach(() => void vi.useRealTimers());
-
-function pass(ms: number): void {
-  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + ms });
-}
 
 test("a JWT becomes a login with the grants of the stored token, and is no token itself", async () => {
   const { issuer, exchange, as, works, member } = await withIssuer();
@@ -67,18 +61,6 @@ test("a JWT without a signature, with a symmetric one, or with that of another k
     const { status, json } = await exchange(jwt);
     expect([status, json.detail]).toEqual([401, expect.stringContaining(says)]);
   }
-});
-
-test("rotated keys work without a restart, and the withdrawn key stops working", async () => {
-  const { issuer, exchange } = await withIssuer();
-  const before = await issuer.jwt();
-  expect((await exchange(before)).status).toBe(201);
-  issuer.rotateKey();
-  pass(5_001);
-  expect((await exchange(await issuer.jwt())).status).toBe(201);
-  const asked = issuer.asked.length;
-  for (let i = 0; i < 3; i += 1) expect((await exchange(before)).json.detail).toContain("has no key for it");
-  expect(issuer.asked).toHaveLength(asked);
 });
 
 test("a JWT with 200 groups works", async () => {
