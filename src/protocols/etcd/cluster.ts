@@ -62,7 +62,10 @@ export async function status({ caller }: GrpcCall): Promise<Sendable<StatusRespo
   };
 }
 
-/** Any name is accepted. The password is a token of Rollcall, and the client sends it with every call from now on. */
+/**
+ * Any name is accepted. The password is a token of Rollcall, and the client sends it with every call from now on. A secret
+ * that expires would not do: jetcd 0.8.5 reconnects its watches and keep-alives without a new login, and loses its leases.
+ */
 export async function authenticate(
   { caller }: GrpcCall,
   { password }: AuthenticateRequest,
