@@ -14,6 +14,9 @@ const callEveryMs = 20;
 const deployEveryMs = 15_000;
 const reportEveryMs = 5_000;
 
+// As in main.ts: no debugger.
+process.on("SIGUSR1", () => {});
+
 // It is killed together with the cluster, so there is nobody to say goodbye to.
 const registry = new Registry({ clientName: "demo", deregisterOnExit: false });
 

@@ -10,6 +10,9 @@ const oldestNode = [22, 12] as const;
 const brokenPipe = 141;
 
 async function main(): Promise<void> {
+  // Node would open its debugger, in which any program on the machine can run code. Consul's operators send this signal.
+  process.on("SIGUSR1", () => {});
+
   const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
   if (major < oldestNode[0] || (major === oldestNode[0] && minor < oldestNode[1])) {
     process.stderr.write(

@@ -1,7 +1,7 @@
 /** How Node runs members and agents. */
 
-/** Both read bytes from the network, so they run without __proto__ and without eval. */
-const guards = ["--disable-proto=delete"];
+/** Both read bytes from the network, so they run without __proto__, eval and the debugger. */
+const guards = ["--disable-proto=delete", "--disable-sigusr1"];
 // Node's older reader of CommonJS packages needs eval.
 if ("merve" in process.versions) guards.push("--disallow-code-generation-from-strings");
 

@@ -114,7 +114,7 @@ test("a cluster starts, is used with the command and the client, and starts agai
     const cluster = new ShellProcess(`${rollcall} dev --data ${app}/data --port ${base}`);
     await cluster.printed("Ctrl-C stops all members");
     const [, pid = ""] = /pid (\d+)/.exec(cluster.output) ?? [];
-    expect(await run("ps", ["-o", "args=", "-p", pid])).toContain("--disable-proto=delete");
+    expect(await run("ps", ["-o", "args=", "-p", pid])).toMatch(/--disable-proto=delete.*--disable-sigusr1/);
     if (start === "first") {
       const address = ["--host", "127.0.0.1", "--port", "3000", "--ttl", "10m"];
       await run(rollcall, ["register", "web", "a1", ...address, "--server", server]);

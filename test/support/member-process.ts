@@ -18,6 +18,7 @@ const nodeFlags = [
   "--disable-warning=ExperimentalWarning",
   "--disable-proto=delete",
   "--disallow-code-generation-from-strings",
+  "--disable-sigusr1",
   "--max-semi-space-size=16",
 ];
 
