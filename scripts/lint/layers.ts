@@ -153,6 +153,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "protocols/consul/go-values.ts",
       "serving/input/invalid.ts",
       "serving/input/json.ts",
+      "serving/input/json-scan.ts",
       "serving/listeners/http/browsers.ts",
       "serving/prober",
       "serving/rights.ts",

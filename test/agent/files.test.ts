@@ -126,3 +126,31 @@ test("the report says what would not work, and runs nothing", () => {
   ]);
   expect(existsSync(trace)).toBe(false);
 });
+
+const many = (count: number, one: (i: number) => string): string =>
+  Array.from({ length: count }, (_, i) => one(i)).join(",");
+
+test.for([
+  ["a.json", `{"service": {"name": "a", "checks": [${many(12_001, () => "{}")}]}}`, "12000 objects"],
+  ["b.hcl", `service { name = "a", checks = [${many(12_001, () => "{}")}] }`, "12000 objects"],
+  ["c.json", `{"ui": [${many(100_001, () => "0")}]}`, "100000 values"],
+  ["d.hcl", many(100_001, () => "ui = 0"), "100000 values"],
+] as const)("%s is refused for its number of values before they are read", ([name, text, limit]) => {
+  expect(() => read({ [name]: text })).toThrow(`${name}:1: there are more than ${limit}`);
+});
+
+test("one file can have all services and checks of a machine", () => {
+  const checks = Array.from({ length: 4 }, () => ({
+    http: "http://a",
+    interval: "1s",
+    header: { a: ["b"] },
+  }));
+  const services = Array.from({ length: 1_000 }, (_, i) => ({ name: `s${i}`, meta: { a: "b" }, checks }));
+  expect(read({ "a.json": { services } }).checks).toHaveLength(4_000);
+});
+
+test("a setting counts also after thousands of unknown keys, of which only some are named", () => {
+  const { settings, notes } = read({ "a.hcl": `${many(5_000, (i) => `k${i} = 1`)}\nnode_name = "a"` });
+  expect(settings).toEqual({ nodeName: "a" });
+  expect(notes.join()).not.toContain("k4999");
+});

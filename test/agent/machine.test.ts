@@ -353,3 +353,13 @@ test("a state file that is damaged or cannot be written is logged once, and stop
   await restart();
   expect(snapshot().services.map(({ body }) => body.ID)).toEqual(["db", "web"]);
 });
+
+test("a request with too many values or objects is refused before they are read", async () => {
+  const { ask } = await start();
+  const register = (more: object) => ask("PUT", "service/register", "admin", { Name: "web", ...more });
+  expect(await register({ Checks: Array.from({ length: 2_001 }, () => ({})) })).toMatchObject({
+    status: 400,
+    body: "there are more than 2000 objects",
+  });
+  expect((await register({ Other: Array.from({ length: 20_001 }, () => 0) })).body).toContain("20000 values");
+});

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { flagOf, optionNames, options } from "../../src/base/config/options.ts";
 import { readLimits } from "../../src/protocols/common/read-budget.ts";
+import { bodyCounts } from "../../src/protocols/consul/definition-fields.ts";
 import { uncountedBytes } from "../../src/protocols/zookeeper/output.ts";
 import { keyspaceLimits as keys } from "../../src/state/keyspace/limits.ts";
 import { nameRule, serviceNameRule } from "../../src/base/lib/names.ts";
@@ -87,6 +88,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "Requests to the HTTP API": {
     Body: size(bodySizes.bytesMax),
     "Body of a batch": size(bodySizes.bulkBytesMax),
+    "Values in a JSON body at the Consul port; objects among them": `${count(bodyCounts.values)}; ${count(bodyCounts.objects)}`,
     "Operations in a batch": count(registry.operationsPerBatch),
     "Renewals in a request": count(registry.renewalsPerRequest),
     "Timeout of a write": time(timeouts.writeMsMax),

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { printableLine } from "../../base/lib/printable.ts";
+import { finish, type Steps } from "../../base/lib/steps.ts";
 import { isWildcardAddress } from "../../protocols/consul/definition-fields.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import type { Settings } from "./contract.ts";
@@ -20,7 +21,7 @@ import { parseHcl } from "./hcl.ts";
 import { parseJsonTree } from "./json.ts";
 import { fieldsOf, list } from "./readers.ts";
 import { addSetting, definitionKeys, settle, type GivenSettings } from "./settings.ts";
-import { Fault, type Field, type Note } from "./tree.ts";
+import { Counter, Fault, type Note } from "./tree.ts";
 
 export interface ConfigurationSource {
   /** Folders and files. */
@@ -46,12 +47,19 @@ export interface Configuration {
 export class ConfigurationError extends Error {}
 
 const fileBytesMax = 1024 * 1024;
+/** A file with 1,000 services and 4,000 checks has half of each. */
+const fileCounts = { values: 100_000, objects: 12_000 };
 const linesMax = 50;
 
 /** Throws `ConfigurationError`. */
 export function readConfiguration(source: ConfigurationSource): Configuration {
+  return finish(readInSteps(source));
+}
+
+/** A step for each file, so that a running agent can send its heartbeats in between. */
+export function* readInSteps(source: ConfigurationSource): Steps<Configuration> {
   const reading = new Reading();
-  for (const path of source.paths) reading.addPath(path);
+  for (const path of source.paths) yield* reading.addPath(path);
   return reading.finish(source);
 }
 
@@ -64,18 +72,25 @@ class Reading {
   readonly #notes: string[] = [];
   #bytes = 0;
 
-  addPath(path: string): void {
-    this.#attempt(path, () => {
-      if (!statSync(path).isDirectory()) return this.#addFile(path);
-      for (const name of readdirSync(path).toSorted()) {
-        const file = join(path, name);
-        // Emacs and macOS leave these beside a file.
-        if (/^\.[#_]/.test(name)) continue;
-        if (/\.(?:json|hcl)$/.test(name)) this.#attempt(file, () => this.#addFile(file));
-        else if (/\.(?:json|hcl|ya?ml)(?:\.txt)?$/i.test(name))
-          this.#notes.push(`${file}: skipped, because its name does not end in .json or .hcl`);
-      }
-    });
+  *addPath(path: string): Steps<void> {
+    for (const file of this.#attempt(path, () => this.#filesAt(path)) ?? []) {
+      this.#attempt(file, () => this.#addFile(file));
+      yield;
+    }
+  }
+
+  #filesAt(path: string): string[] {
+    if (!statSync(path).isDirectory()) return [path];
+    const files = [];
+    for (const name of readdirSync(path).toSorted()) {
+      const file = join(path, name);
+      // Emacs and macOS leave these beside a file.
+      if (/^\.[#_]/.test(name)) continue;
+      if (/\.(?:json|hcl)$/.test(name)) files.push(file);
+      else if (/\.(?:json|hcl|ya?ml)(?:\.txt)?$/i.test(name))
+        this.#notes.push(`${file}: skipped, because its name does not end in .json or .hcl`);
+    }
+    return files;
   }
 
   #addFile(file: string): void {
@@ -89,10 +104,14 @@ class Reading {
     const content = decodeText(readFileSync(file));
     const note: Note = (line, text) => this.#notes.push(`${file}:${line}: ${text}`);
     if (content.trim() === "") return note(1, "this file is empty");
-    const fields = fieldsOf([(file.endsWith(".json") ? parseJsonTree : parseHcl)(content, note)], "the file");
+    const parse = file.endsWith(".json") ? parseJsonTree : parseHcl;
+    const fields = fieldsOf([parse(content, note, new Counter(fileCounts))], "the file");
     // With the same id, `service` wins over `services`, as in Consul.
-    const rank = ([key]: Field): number => Number(/^(?:service|check)$/i.test(key));
-    for (const [key, value] of fields.toSorted((left, right) => rank(left) - rank(right)))
+    const { false: first = [], true: last = [] } = Object.groupBy(
+      fields,
+      ([key]) => `${/^(?:service|check)$/i.test(key)}` as const,
+    );
+    for (const [key, value] of [...first, ...last])
       this.#attempt(file, () => {
         const name = key.toLowerCase();
         if (!definitionKeys.includes(name)) addSetting(this.#settings, file, key, value);
@@ -117,14 +136,16 @@ class Reading {
   }
 
   /** Goes on after a fault, so that one run shows all files that need work. */
-  #attempt(file: string, read: () => void): void {
+  #attempt<Result>(file: string, read: () => Result): Result | undefined {
+    if (this.#faults.length > linesMax) return undefined;
     try {
-      read();
+      return read();
     } catch (error) {
       const { message } = error as Error;
       this.#faults.push(
         error instanceof Fault ? `${file}:${error.line}: ${message}` : `${file}: cannot be read: ${message}`,
       );
+      return undefined;
     }
   }
 
@@ -202,6 +223,6 @@ export function placeOf({ file, line }: InFile<{ line: number }>): string {
 }
 
 function firstLines(lines: readonly string[]): string[] {
-  const rest = lines.length > linesMax ? [`and ${lines.length - linesMax} more`] : [];
+  const rest = lines.length > linesMax ? ["and more"] : [];
   return [...lines.slice(0, linesMax).map(printableLine), ...rest];
 }

@@ -4,13 +4,13 @@
  */
 
 import { parseJsonTree } from "./json.ts";
-import { checkDepth, Fault, strayCharacter, type Field, type Note, type Value } from "./tree.ts";
+import { checkDepth, Counter, Fault, strayCharacter, type Field, type Note, type Value } from "./tree.ts";
 
 /** `text` has \n for line breaks. Takes linear time. Throws `Fault`. */
-export function parseHcl(text: string, note?: Note): Value {
+export function parseHcl(text: string, note?: Note, counter = new Counter()): Value {
   // JSON is valid HCL.
-  if (/^\s*\{/.test(text)) return parseJsonTree(text, note);
-  return { line: 1, fields: new Parser(text).fields(0) };
+  if (/^\s*\{/.test(text)) return parseJsonTree(text, note, counter);
+  return { line: 1, fields: new Parser(text, counter).fields(0) };
 }
 
 const blank = /\s+|(?:#|\/\/)[^\n]*|\/\*[^]*?\*\//y;
@@ -31,11 +31,13 @@ const escapes: Readonly<Record<string, string>> = {
 
 class Parser {
   readonly #text: string;
+  readonly #counter: Counter;
   #at = 0;
   #line = 1;
 
-  constructor(text: string) {
+  constructor(text: string, counter: Counter) {
     this.#text = text;
+    this.#counter = counter;
   }
 
   /** Reads up to the closing brace, or at depth 0 up to the end of the text. */
@@ -45,7 +47,8 @@ class Parser {
     while (this.#token(depth === 0 ? /$/y : /\}/y) === null) {
       if (this.#at === this.#text.length) throw new Fault(line, "this { is never closed");
       const key = this.#key() ?? this.#expected("a key");
-      fields.push([key, this.#token(/=/y) === null ? this.#block(depth + 1) : this.#value(depth + 1)]);
+      const value = this.#token(/=/y) === null ? this.#block(depth + 1) : this.#value(depth + 1);
+      fields.push([key, this.#counter.add(value)]);
       this.#token(/,/y);
     }
     return fields;
@@ -61,7 +64,7 @@ class Parser {
     checkDepth(depth, line);
     if (this.#token(/\{/y) !== null) return { line, fields: this.fields(depth) };
     const label = this.#key() ?? this.#expected("KEY = VALUE or KEY {");
-    return { line, fields: [[label, this.#block(depth + 1)]] };
+    return { line, fields: [[label, this.#counter.add(this.#block(depth + 1))]] };
   }
 
   #value(depth: number): Value {
@@ -83,10 +86,10 @@ class Parser {
   #items(depth: number): Value[] {
     const items: Value[] = [];
     while (this.#token(/\]/y) === null) {
-      items.push(this.#value(depth + 1));
+      items.push(this.#counter.add(this.#value(depth + 1)));
       if (this.#token(/,|(?=\])/y) === null) this.#expected("a comma or ]");
       // Templates leave commas without an item, which HCL skips.
-      while (this.#token(/,/y) !== null);
+      while (this.#token(/,[\s,]*/y) !== null);
     }
     return items;
   }
@@ -156,7 +159,7 @@ class Parser {
     const taken = pattern.exec(this.#text)?.[0];
     if (taken === undefined) return null;
     this.#at += taken.length;
-    this.#line += taken.split("\n").length - 1;
+    if (taken.includes("\n")) this.#line += taken.split("\n").length - 1;
     return taken;
   }
 

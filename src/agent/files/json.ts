@@ -2,15 +2,24 @@
 
 import { printParseErrorCode, visit } from "jsonc-parser";
 import { preview } from "../../serving/input/invalid.ts";
-import { checkDepth, Fault, strayCharacter, type Field, type Note, type Scalar, type Value } from "./tree.ts";
+import {
+  checkDepth,
+  Counter,
+  Fault,
+  strayCharacter,
+  type Field,
+  type Note,
+  type Scalar,
+  type Value,
+} from "./tree.ts";
 
 /** Of a repeated key the last value counts, as in Go. Throws `Fault`. */
-export function parseJsonTree(text: string, note: Note = () => {}): Value {
+export function parseJsonTree(text: string, note: Note = () => {}, counter = new Counter()): Value {
   const begin = (line: number) => ({ line, key: "", children: [] as Field[] });
   const open = [begin(1)];
   const add = (value: Value): void => {
     const { key, children } = open.at(-1)!;
-    children.push([key, value]);
+    children.push([key, counter.add(value)]);
   };
   const onBegin = (_offset: number, _length: number, row: number): void =>
     checkDepth(open.push(begin(row + 1)) - 1, row + 1);

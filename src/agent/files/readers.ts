@@ -99,6 +99,10 @@ export function object<Shape extends Record<string, Reader<unknown>>>(
   shape: Shape,
 ): Reader<{ [Name in keyof Shape]: ReturnType<Shape[Name]> }> {
   const names = new Map(Object.keys(shape).map((name) => [name.toLowerCase(), name]));
+  // Only the given fields are read, because a check has forty and most are absent.
+  const zero = Object.fromEntries(
+    Object.entries(shape).map(([name, read]) => [name, read([], name, "file")]),
+  );
   return (values, key, source) => {
     const given = Map.groupBy(fieldsOf(values, key), ([name]) =>
       names.get(name.replaceAll("_", "").toLowerCase()),
@@ -111,18 +115,15 @@ export function object<Shape extends Record<string, Reader<unknown>>>(
         `${preview(unknown[0])} is not a key of ${key}${meant === null ? "" : `; did you mean "${meant}"?`}`,
       );
     }
-    const entries = Object.entries(shape).map(([name, read]) => {
-      const fields = given.get(name) ?? [];
-      return [
-        name,
-        read(
+    const result = { ...zero };
+    for (const [name, fields] of given)
+      if (name !== undefined)
+        result[name] = shape[name]!(
           fields.map(([, value]) => value),
-          fields[0]?.[0] ?? name,
+          fields[0]![0],
           source,
-        ),
-      ];
-    });
-    return Object.fromEntries(entries);
+        );
+    return result as { [Name in keyof Shape]: ReturnType<Shape[Name]> };
   };
 }
 

@@ -95,7 +95,16 @@ const consequences = new Map([
   ["auto_reload_config", "the files are read again only at SIGHUP and `consul reload`"],
 ]);
 
-const knownPaths = [...readers.keys(), ...refused.keys(), ...consequences.keys(), ...definitionKeys];
+const knownPaths = new Set([...readers.keys(), ...refused.keys(), ...consequences.keys(), ...definitionKeys]);
+const blocks = new Set([...knownPaths].flatMap(blocksAround));
+
+/** Consul has fewer. Further names are ignored without a look, because each takes a search for the nearest one. */
+const namesMax = 500;
+
+/** `a` and `a.b` for `a.b.c`. */
+function blocksAround(path: string): string[] {
+  return [...path.matchAll(/\./g)].map(({ index }) => path.slice(0, index));
+}
 
 /** The name of a setting in files. */
 export function pathOf(name: keyof Settings): string {
@@ -106,17 +115,20 @@ export function pathOf(name: keyof Settings): string {
 /** Throws `Fault` for a wrong value. */
 export function addSetting(given: GivenSettings, file: string, key: string, value: Value): void {
   const path = key.toLowerCase();
-  if (knownPaths.some((known) => known.startsWith(`${path}.`))) {
+  if (blocks.has(path)) {
     for (const [name, inner] of fieldsOf([value], path)) addSetting(given, file, `${path}.${name}`, inner);
     return;
   }
   if (["name", "id"].includes(path))
     throw new Fault(value.line, `${key} must be inside of a service or a check, such as {"service": {…}}`);
-  const meant = nearestName(path.slice(0, 64), [...definitionKeys, ...tlsPaths("verify_outgoing")]);
-  if (meant !== null && meant !== path)
-    throw new Fault(value.line, `${preview(key)} is not a setting; did you mean "${meant}"?`);
   readers.get(path)?.([value], path, "file");
-  if (!given.has(path)) given.set(path, []);
+  if (!given.has(path)) {
+    if (given.size >= namesMax && !knownPaths.has(path)) return;
+    const meant = nearestName(path.slice(0, 64), [...definitionKeys, ...tlsPaths("verify_outgoing")]);
+    if (meant !== null && meant !== path)
+      throw new Fault(value.line, `${preview(key)} is not a setting; did you mean "${meant}"?`);
+    given.set(path, []);
+  }
   given.get(path)!.push({ file, value });
 }
 

@@ -1,5 +1,7 @@
 /** A parsed JSON or HCL text. Each value knows its line, so that errors can name it. */
 
+import type { CountLimits } from "../../serving/input/json-scan.ts";
+
 export type Scalar = string | number | boolean | null;
 /** In HCL a key may be repeated. */
 export type Field = readonly [key: string, value: Value];
@@ -27,6 +29,28 @@ const depthMax = 32;
 
 export function checkDepth(depth: number, line: number): void {
   if (depth > depthMax) throw new Fault(line, `this is nested more than ${depthMax} levels deep`);
+}
+
+/** Counts the values of a text while it is parsed, because the agent sends no heartbeat while it reads them. */
+export class Counter {
+  readonly #limits: CountLimits;
+  readonly #counts = { values: 0, objects: 0 };
+
+  constructor(limits: CountLimits = { values: Infinity, objects: Infinity }) {
+    this.#limits = limits;
+  }
+
+  /** Returns `value`. Throws `Fault` at a limit. */
+  add(value: Value): Value {
+    this.#count("values", value.line);
+    if ("fields" in value) this.#count("objects", value.line);
+    return value;
+  }
+
+  #count(kind: keyof CountLimits, line: number): void {
+    if ((this.#counts[kind] += 1) > this.#limits[kind])
+      throw new Fault(line, `there are more than ${this.#limits[kind]} ${kind}`);
+  }
 }
 
 /** Names a character that does not belong where it is. Word processors and web pages leave some that look right. */

@@ -39,6 +39,8 @@ const requestsMax = 4_096;
 const bodyLimits = { bytesMax: 4 * 1024 * 1024, timeoutMs: 30_000 };
 /** For all request bodies and unread responses together. */
 const heldBytesMax = 256 * 1024 * 1024;
+/** A larger transaction is not parsed to find out whether it only reads, because that would hold up heartbeats. */
+const parsedBytesMax = 128 * 1024;
 const unreadMs = 60_000;
 /** Longer than clients keep an idle connection, so that no request meets one that is closing. Go keeps it for 90 s. */
 const keepAliveMs = 600_000;
@@ -208,6 +210,7 @@ function asBlockingQuery(
 
 /** Whether a transaction is certain to change nothing. Members read field names in any case. */
 function onlyReads(body: Buffer): boolean {
+  if (body.length > parsedBytesMax) return false;
   const verbs: unknown[] = [];
   try {
     JSON.parse(

@@ -1,13 +1,15 @@
 /** The local half of the agent: it loads the files, keeps the state on disk, and serves the local routes of `/v1/agent/`. */
 
 import { unescape } from "node:querystring";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { RollcallError, type ErrorCode } from "../../base/lib/errors.ts";
+import { takeSteps } from "../../base/lib/steps.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import { every } from "../../cluster/runtime/node-runtime.ts";
 import { allServices } from "../../serving/rights.ts";
 import type { Settings } from "../files/contract.ts";
-import { readConfiguration, type Configuration } from "../files/folder.ts";
+import { readInSteps, type Configuration } from "../files/folder.ts";
 import { pathOf } from "../files/settings.ts";
 import { Fault } from "../files/tree.ts";
 import type { Members } from "../forward/contract.ts";
@@ -65,6 +67,7 @@ export class Machine {
   #unasked = new Set<string>();
   #loaded: Configuration | undefined;
   readonly #leave = Promise.withResolvers<string>();
+  #lastReload: Promise<unknown> = Promise.resolve();
   #isStopped = false;
   #stopUpkeep = (): void => {};
 
@@ -158,11 +161,21 @@ export class Machine {
 
   /** Reads the files again. Resolves with their faults, which are logged too and change nothing, or with null. */
   async reload(): Promise<string | null> {
+    // One at a time, so that older files never win. A disk that hangs does not hold up the next one.
+    const reloaded = this.#lastReload.then(() => this.#reload());
+    this.#lastReload = reloaded.catch(() => {});
+    const faults = await reloaded;
+    if (faults === null) await this.#file?.save();
+    return faults;
+  }
+
+  async #reload(): Promise<string | null> {
     const { configuration: first, log } = this.#options;
-    if (this.#isStopped) return "The agent is stopping";
-    let next: Configuration;
+    let next: Configuration | null;
     try {
-      next = readConfiguration(first.source);
+      const reading = readInSteps(first.source);
+      while ((next = takeSteps(reading, 1)) === null) await nextTurn();
+      if (this.#isStopped) return "The agent is stopping";
       this.#options.onReload?.(next);
     } catch (error) {
       const { message } = error as Error;
@@ -179,7 +192,6 @@ export class Machine {
       log.warn({}, "acl.tokens.agent has changed, but --token or ROLLCALL_TOKEN wins over it");
     this.#load(next);
     this.#upkeep();
-    await this.#file?.save();
     return null;
   }
 

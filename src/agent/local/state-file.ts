@@ -10,7 +10,7 @@ import { join } from "node:path";
 import type { Logger } from "../../base/observability/logger.ts";
 import { isZero } from "../../protocols/consul/go-values.ts";
 import { checkStatuses } from "../../state/registry/checks.ts";
-import { readCheck, readService } from "../files/definitions.ts";
+import { readCheck, readService, type DefinedCheck } from "../files/definitions.ts";
 import { parseJsonTree } from "../files/json.ts";
 import { list, object, oneOf, text, whole } from "../files/readers.ts";
 import type { Check } from "./check.ts";
@@ -158,14 +158,9 @@ export class StateFile {
       services: services
         .filter(({ source }) => source === "request")
         .map(({ body, token }) => ({ ...body, Token: token })),
-      // Without the first status, which would count as passing after a reboot.
       checks: checks
         .filter(({ source }) => source === "request")
-        .map(({ defined }) =>
-          Object.fromEntries(
-            Object.entries(defined.fields).filter(([name, value]) => name !== "Status" && !isZero(value)),
-          ),
-        ),
+        .map(({ defined }) => storedFieldsOf(defined)),
       maintenance: ["", ...state.services.keys()].flatMap((serviceId) => {
         const maintenance = state.maintenanceOf(serviceId);
         return maintenance === null ? [] : [{ serviceId, ...maintenance }];
@@ -184,6 +179,17 @@ export class StateFile {
       }),
     });
   }
+}
+
+const storedFields = new WeakMap<DefinedCheck, object>();
+
+/** Without the first status, which would count as passing after a reboot. Cached, because each write has all checks. */
+function storedFieldsOf(check: DefinedCheck): object {
+  if (!storedFields.has(check)) {
+    const given = Object.entries(check.fields).filter(([name, value]) => name !== "Status" && !isZero(value));
+    storedFields.set(check, Object.fromEntries(given));
+  }
+  return storedFields.get(check)!;
 }
 
 /** A result is for a check of this kind and this service. */

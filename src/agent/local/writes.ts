@@ -3,6 +3,7 @@
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isName, nameRule } from "../../base/lib/names.ts";
+import { bodyCounts } from "../../protocols/consul/definition-fields.ts";
 import { goFlag } from "../../protocols/consul/go-values.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { checkStatuses, type CheckStatus } from "../../state/registry/checks.ts";
@@ -10,6 +11,7 @@ import { registryLimits } from "../../state/registry/limits.ts";
 import { readCheck, readService } from "../files/definitions.ts";
 import { parseJsonTree } from "../files/json.ts";
 import { object, oneOf, text, type Reader } from "../files/readers.ts";
+import { Counter } from "../files/tree.ts";
 import {
   checkToWrite,
   must,
@@ -30,10 +32,9 @@ function bodyOf<Body>({ body, rights }: Call, read: Reader<Body>): Body {
     throw new RollcallError("forbidden", "Permission denied: the token lacks the `write` right on services");
   if (body.length > bodyBytesMax)
     throw new RollcallError("too_large", "Request too large: the limit is 512 KiB");
+  const tree = parseJsonTree(body.toString().replace(/^\ufeff/, ""), undefined, new Counter(bodyCounts));
   // A copy, because each parsed text would keep the whole body in memory.
-  return structuredClone(
-    read([parseJsonTree(body.toString().replace(/^\ufeff/, ""))], "the body", "request"),
-  );
+  return structuredClone(read([tree], "the body", "request"));
 }
 
 export function register(call: Call): Prepare {

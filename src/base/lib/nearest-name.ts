@@ -12,6 +12,7 @@ export function nearestName(name: string, candidates: readonly string[]): string
   let nearest: string | null = null;
   let fewest = editsMax + 1;
   for (const candidate of candidates) {
+    if (Math.abs(name.length - candidate.length) > editsMax) continue;
     const edits = editDistance(name.toLowerCase(), candidate.toLowerCase());
     if (edits < fewest) {
       nearest = candidate;

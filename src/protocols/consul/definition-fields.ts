@@ -67,6 +67,9 @@ export function shapeOf<Readers, Fields extends Record<string, keyof Readers>>(
   return Object.fromEntries(entries) as { [Name in keyof Fields]: Readers[Fields[Name]] };
 }
 
+/** For the body of a request. A service at all its other limits has a third of each. */
+export const bodyCounts = { values: 20_000, objects: 2_000 };
+
 export const noMesh = "there is no service mesh";
 
 export function isWildcardAddress(address: string): boolean {

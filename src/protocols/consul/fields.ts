@@ -2,10 +2,14 @@
 
 import { z } from "zod";
 import { parseForeignJson } from "../../serving/input/json.ts";
+import { bodyCounts } from "./definition-fields.ts";
 import { isZero } from "./go-values.ts";
 
 /** Options for a JSON body. Consul ignores its media type. */
-export const lenientBody = { mediaTypes: [], parse: parseForeignJson };
+export const lenientBody = {
+  mediaTypes: [],
+  parse: (text: string) => parseForeignJson(text, undefined, bodyCounts),
+};
 
 /** An object as Consul reads it: `ServiceID`, `serviceid` and `service_id` are the same field. Others are ignored. */
 export function fields<Shape extends z.core.$ZodLooseShape>(shape: Shape, error?: string) {

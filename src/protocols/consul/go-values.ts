@@ -19,7 +19,7 @@ const unitsMs: Readonly<Record<string, number>> = {
 export function durationMs(given: string | number, field: string): number | null {
   if (given === "") return null;
   if (typeof given === "number") return Math.round(given / 1e6);
-  if (!/^(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|ms|s|m|h))+)$/.test(given))
+  if (!/^(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|ms|s|m|h)){1,16})$/.test(given))
     throw invalidArgument([
       { pointer: field, detail: `has an invalid duration, ${preview(given)}: write it like 10s` },
     ]);

@@ -1,5 +1,5 @@
 /**
- * Finds what `JSON.parse` accepts and this API does not: deep nesting, a key that is given twice in one
+ * Finds what `JSON.parse` accepts and this API does not: deep nesting, too many values, a key that is given twice in one
  * object, and keys that JavaScript treats specially. It runs before the parser, and on text that is not JSON
  * its findings mean nothing.
  */
@@ -7,9 +7,15 @@
 import type { FieldError } from "../../base/lib/errors.ts";
 import { jsonPointer } from "./invalid.ts";
 
+/** The size of a text says little about the work: `{},` has three bytes, and may be a whole check of Consul. */
+export interface CountLimits {
+  readonly values: number;
+  readonly objects: number;
+}
+
 export interface JsonFindings {
-  /** The text must not be parsed. */
-  readonly tooDeep: boolean;
+  /** The bound that the text passes. Then it must not be parsed. */
+  readonly excess: "depth" | keyof CountLimits | null;
   /** The first key that is refused. */
   readonly badKey: FieldError | null;
 }
@@ -33,9 +39,10 @@ interface Frame {
   expectsKey: boolean;
 }
 
-export function scanJson(text: string, depthMax: number): JsonFindings {
+export function scanJson(text: string, depthMax: number, limits?: CountLimits): JsonFindings {
   const frames: Frame[] = [];
   let badKey: FieldError | null = null;
+  let { values: valuesLeft = Infinity, objects: objectsLeft = Infinity } = limits ?? {};
   for (let i = 0; i < text.length; i += 1) {
     const char = text.charCodeAt(i);
     const frame = frames.at(-1);
@@ -50,7 +57,8 @@ export function scanJson(text: string, depthMax: number): JsonFindings {
       }
       i = end;
     } else if (char === openBrace || char === openBracket) {
-      if (frames.length === depthMax) return { tooDeep: true, badKey };
+      if (frames.length === depthMax) return { excess: "depth", badKey };
+      if (char === openBrace && (objectsLeft -= 1) < 0) return { excess: "objects", badKey };
       frames.push(
         char === openBrace
           ? { keys: new Set(), at: "", expectsKey: true }
@@ -59,11 +67,12 @@ export function scanJson(text: string, depthMax: number): JsonFindings {
     } else if (char === closeBrace || char === closeBracket) {
       frames.pop();
     } else if (char === comma && frame !== undefined) {
+      if ((valuesLeft -= 1) === 0) return { excess: "values", badKey };
       if (frame.keys === null) frame.at = Number(frame.at) + 1;
       else frame.expectsKey = true;
     }
   }
-  return { tooDeep: false, badKey };
+  return { excess: null, badKey };
 }
 
 /** The position of the closing quote, or the end of the text. */

@@ -3,7 +3,7 @@
 import type { z } from "zod";
 import { withWholeCharacters } from "../../base/lib/characters.ts";
 import { fieldErrors, invalidArgument } from "./invalid.ts";
-import { scanJson } from "./json-scan.ts";
+import { scanJson, type CountLimits } from "./json-scan.ts";
 
 export const jsonDepthMax = 16;
 
@@ -14,11 +14,15 @@ export function parseWith<Schema extends z.ZodType>(schema: Schema, given: unkno
   throw invalidArgument(fieldErrors(parsed.error, given));
 }
 
-/** Parses within the bounds on nesting and keys. Throws `invalid_argument`. */
-export function parseJson(text: string, revive?: Parameters<typeof JSON.parse>[1]): unknown {
-  const { tooDeep, badKey } = scanJson(text, jsonDepthMax);
-  if (tooDeep)
+type Reviver = Parameters<typeof JSON.parse>[1];
+
+/** Parses within the bounds on nesting, keys and values. Throws `invalid_argument`. */
+export function parseJson(text: string, revive?: Reviver, limits?: CountLimits): unknown {
+  const { excess, badKey } = scanJson(text, jsonDepthMax, limits);
+  if (excess === "depth")
     throw invalidArgument([{ pointer: "", detail: `is nested more than ${jsonDepthMax} levels deep` }]);
+  if (excess !== null)
+    throw invalidArgument([{ pointer: "", detail: `has more than ${limits?.[excess]} ${excess}` }]);
   let value: unknown;
   try {
     value = JSON.parse(text, revive);
@@ -33,8 +37,8 @@ export function parseJson(text: string, revive?: Parameters<typeof JSON.parse>[1
 }
 
 /** The same for other registries' protocols, whose servers accept half a character. */
-export function parseForeignJson(text: string, revive?: Parameters<typeof JSON.parse>[1]): unknown {
-  return parseJson(withWholeCharacters(text), revive);
+export function parseForeignJson(text: string, revive?: Reviver, limits?: CountLimits): unknown {
+  return parseJson(withWholeCharacters(text), revive, limits);
 }
 
 /** For stored texts: undefined unless the text is JSON of this schema. */

@@ -314,3 +314,14 @@ test("a check that is registered or deregistered keeps what its service has regi
     expect((await get("/v1/services/web/instances/web-1")).json.instance.port).toBe(9_000 + i);
   }
 });
+
+test.for(["/agent/service/register", "/catalog/register", "/session/create", "/txn"])(
+  "a body for %s with too many objects or values is refused before they are read",
+  async (path) => {
+    const { ask } = await serveConsul();
+    const refusalOf = async (length: number, item: unknown) =>
+      (await ask("PUT", path, { Checks: Array.from({ length }, () => item) })).text;
+    expect(await refusalOf(2_001, {})).toBe("The body has more than 2000 objects");
+    expect(await refusalOf(20_001, null)).toBe("The body has more than 20000 values");
+  },
+);

@@ -541,7 +541,7 @@ test("the JSON scan finds nesting and bad keys everywhere except in strings", ()
   expect(finds('{"a":1,"\\u0061":2}')).toBe("/a");
   expect(finds('{"text":"{\\"__proto__\\":1,\\"__proto__\\":[[[","b":"\\\\"}')).toBeNull();
   expect(finds('["__proto__","__proto__"]')).toBeNull();
-  expect(scanJson("[".repeat(16), 16).tooDeep).toBe(false);
-  expect(scanJson("[".repeat(17), 16).tooDeep).toBe(true);
-  expect(scanJson(`"${"[".repeat(99)}"`, 16).tooDeep).toBe(false);
+  expect(scanJson("[".repeat(16), 16).excess).toBe(null);
+  expect(scanJson("[".repeat(17), 16).excess).toBe("depth");
+  expect(scanJson(`"${"[".repeat(99)}"`, 16).excess).toBe(null);
 });

@@ -6,6 +6,7 @@ import { bodySizes, readBytes } from "../../../serving/listeners/http/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
 import { inTurns, restOfWriteInTurns } from "../../../serving/long-work.ts";
 import type { ConsulCall } from "../call.ts";
+import { bodyCounts } from "../definition-fields.ts";
 import { fields, textField } from "../fields.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
@@ -35,7 +36,7 @@ const operations = z
 
 export async function transact(call: ConsulCall): Promise<HttpResponse> {
   const limits = { bytesMax: bodySizes.bulkBytesMax, ...call.bodyLimits };
-  const body = parseForeignJson((await readBytes(call.exchange, limits)).toString(), keepFlags);
+  const body = parseForeignJson((await readBytes(call.exchange, limits)).toString(), keepFlags, bodyCounts);
   const changes = parseWith(operations, body).map(({ KV }): Change => ({
     verb: KV.Verb,
     name: Buffer.from(KV.Key).toString("latin1"),
