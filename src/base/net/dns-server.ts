@@ -38,7 +38,8 @@ export class DnsServer {
 
   /** Resolves when it listens. Rejects if the port is taken. */
   static async open(options: DnsServerOptions): Promise<DnsServer> {
-    const tcp = createServer();
+    // A client may close its own direction before it has the response.
+    const tcp = createServer({ allowHalfOpen: true });
     tcp.listen(options.listen);
     await once(tcp, "listening");
     const { address, port } = tcp.address() as AddressInfo;

@@ -4,8 +4,11 @@ import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { decode, encode, streamEncode, type Answer, type DecodedPacket, type Packet } from "dns-packet";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { DnsServer } from "../../../src/base/net/dns-server.ts";
+import { silentLogger } from "../../../src/base/observability/logger.ts";
 import { hostLookups } from "../../../src/base/net/host-lookups.ts";
 import { AliasAddresses } from "../../../src/protocols/dns/alias-addresses.ts";
 import { defaultConfig } from "../../../src/base/config/options.ts";
@@ -280,4 +283,19 @@ test("the rate limit for reads applies to each address, apart from its reads in 
   expect([codeOf(refused), refused.questions]).toMatchObject([codes.failed, asked.questions]);
   const overHttp = { ...aRequest(noOutput), address: "127.0.0.1" };
   expect(() => core.identify(overHttp, policies.readService)).not.toThrow();
+});
+
+test("a TCP client that closes its own direction gets the response, and then the end of the connection", async () => {
+  const listen = { host: "127.0.0.1", port: 0 };
+  const hasEnded = Promise.withResolvers<void>();
+  const respond = async (message: Buffer) => {
+    await hasEnded.promise;
+    for (let turn = 0; turn < 5; turn += 1) await nextTurn();
+    return message;
+  };
+  const server = await DnsServer.open({ listen, respond, logger: silentLogger });
+  onTestFinished(() => server.close());
+  const sent = streamEncode(query("web.service.consul"));
+  const socket = connect({ ...listen, port: server.port }).end(sent, hasEnded.resolve);
+  expect(Buffer.concat(await socket.toArray())).toEqual(sent);
 });
