@@ -12,8 +12,8 @@ import { serverStatus } from "./status.ts";
 
 const { listServices, readService, writeInstance, keepInstance } = policies;
 
-/** Operators and providers use the same routes, so the handler checks the right. */
-const changeStatus = { ...writeInstance, right: "any" } as const;
+/** Operators and providers use the same routes, so the handler admits the request as one of them. Only that counts. */
+const changeStatus = { ...keepInstance, right: "any" } as const;
 
 /** Newer servers have the first path, and older ones the second. */
 export const eurekaRoutes = ["/eureka", "/eureka/v2"].flatMap((root) => [

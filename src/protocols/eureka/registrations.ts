@@ -145,9 +145,10 @@ async function asOperator(call: HttpCall): Promise<HttpCall> {
 }
 
 async function reportOwnStatus(call: HttpCall, key: InstanceKey): Promise<HttpResponse> {
-  const instance = await declareStatus(call, key, statusIn(call));
+  const provider = { ...call, caller: await call.caller.admit(policies.writeInstance) };
+  const instance = await declareStatus(provider, key, statusIn(call));
   if (hasEurekaOverride(instance) && isKeptUp(instance))
-    await overrideStatusOf(call, key, null, overrideReason);
+    await overrideStatusOf(provider, key, null, overrideReason);
   return done;
 }
 

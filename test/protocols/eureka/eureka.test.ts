@@ -415,3 +415,18 @@ test.each([
   member.commit({ ...patch, changes: { drained: false } });
   expect(await ask("GET", "/a")).toContain("<status>UP");
 });
+
+test.for([
+  ["an operator", ["operate"]],
+  ["a provider", ["write"]],
+] as const)("a change of a status by %s counts as one write, and as no read", async ([, rights]) => {
+  const { url, member } = await serve({
+    gateways: await gatewayRoutes(defaultConfig()),
+    rates: { reads: 0.1, writes: 0.3 },
+    tokens: [{ ...aToken("shop"), rights }],
+  });
+  member.commit(registerCommand("a"));
+  const init = { method: "PUT", headers: { authorization: "Bearer shop" } };
+  const change = async () => (await fetch(`${url}/eureka/apps/WEB/a/status?value=DOWN`, init)).status;
+  expect([await change(), await change(), await change(), await change()]).toEqual([200, 200, 200, 429]);
+});
