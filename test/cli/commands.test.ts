@@ -103,6 +103,9 @@ test("a token that is limited to some services sees those, and what is wrong wit
   const asked = async (name: string, ...args: readonly string[]): Promise<string> =>
     (await rollcall(...args, "--token", name, "-s", url)).printed;
   expect(await asked("team", "doctor")).toContain("Looked at 1 member and 2 services.");
+  await asked("admin", "register", "old/a1", ...address);
+  await asked("admin", "deregister", "old/a1");
+  expect(await asked("admin", "doctor")).toContain("5 services in 2 namespaces (1 stopped).");
   expect(await asked("team", "services", "-A", "-o", "name")).toBe("pay-eu\nweb\n");
   expect(await asked("pay", "doctor")).toContain("1. pay-eu has no instance left");
   expect(await asked("pay", "services", "-o", "name")).toBe("pay-eu\n");

@@ -2,8 +2,9 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { helpAddress, isTrouble, worstFirst, type Code, type Verdict } from "../../api/diagnosis/verdict.ts";
 import { isExplainedByAgents, problemsOfAgents } from "../../api/diagnosis/agents.ts";
 import { learnersInWords } from "../../api/diagnosis/cluster.ts";
-import type { Cluster } from "../../api/types.ts";
+import type { Cluster, ServiceJson } from "../../api/types.ts";
 import { withServices } from "../../api/diagnosis/holds.ts";
+import { isStopped } from "../../api/diagnosis/service.ts";
 import { requestsInWords } from "../../api/diagnosis/speed.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
@@ -23,6 +24,17 @@ import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
 /** Many services can have the same problem. With `-o json` all are listed. */
 const shownOfEachCode = 10;
+
+/** Explains why `rollcall services` may list fewer: it shows one namespace, and no stopped services. */
+function servicesInWords(services: readonly ServiceJson[]): string {
+  const namespaces = new Set(services.map(({ namespace }) => namespace)).size;
+  const stopped = services.filter(isStopped).length;
+  return [
+    counted(services.length, "service"),
+    namespaces > 1 ? ` in ${namespaces} namespaces` : "",
+    stopped > 0 ? ` (${stopped} stopped)` : "",
+  ].join("");
+}
 
 export function define(command: Command): void {
   command.addHelpText("after", help).action(async () => {
@@ -61,7 +73,7 @@ export function define(command: Command): void {
     const isWhole = cluster.members.every(({ reachable }) => reachable);
     const openAccess = isWhole ? await examineAccess(api, await caller) : [];
     const ofAgents = agents.length === 0 ? "" : `, ${counted(agents.length, "agent")}`;
-    const looked = `Looked at ${counted(cluster.members.length, "member")}${ofAgents} and ${counted(services.length, "service")}.${unread}`;
+    const looked = `Looked at ${counted(cluster.members.length, "member")}${ofAgents} and ${servicesInWords(services)}.${unread}`;
     const isServerTyped = command.getOptionValueSourceWithGlobals("server") === "cli";
     const server = isServerTyped
       ? `\n\nThese commands need --server ${connection.servers.join(",")} too.`
