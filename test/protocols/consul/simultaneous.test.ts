@@ -34,6 +34,15 @@ test("simultaneous puts to a new key share commits", async () => {
   expect((await ask("GET", "/kv/k")).json).toMatchObject([{ Flags: 7, LockIndex: 0 }]);
 });
 
+test.each([2, 3, writers])("simultaneous puts with %i different flags share commits", async (kinds) => {
+  const { ask, atOnce } = await withSlowCommits();
+  const { ID } = (await ask("PUT", "/session/create", {})).json;
+  await ask("PUT", `/kv/k?acquire=${ID}`);
+  expect(await atOnce((i) => ask("PUT", `/kv/k?flags=${i % kinds}`, `${i}`))).toEqual(inFewCommits);
+  const [entry] = (await ask("GET", "/kv/k")).json;
+  expect(entry).toMatchObject({ Flags: Number(atob(entry.Value)) % kinds, Session: ID, LockIndex: 1 });
+});
+
 test("simultaneous puts of one value change the key once", async () => {
   const { ask, atOnce } = await withSlowCommits();
   expect(await atOnce(() => ask("PUT", "/kv/k", "same"))).toEqual(inFewCommits);

@@ -1,8 +1,10 @@
 /** Changes of keys. Each verb decides by the present key, as Consul does. */
 
 import type { Caller } from "../../../serving/contract.ts";
+import { originOf } from "../../../serving/identity.ts";
 import { keyResource } from "../../../serving/key-resources.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
+import { SharedWrites } from "../../../serving/shared-writes.ts";
 import { isUnchanged, writeIf } from "../../../serving/update.ts";
 import {
   keyRoots,
@@ -136,6 +138,9 @@ function withAnyValue(
   return hasSameHead && [...hasSameHead, { name, target: "createRevision", is: "=", value: createRevision }];
 }
 
+/** A set with other flags breaks the condition of all other sets. So these share a write, in which the last one wins. */
+class FlagWrites extends SharedWrites<KeyPut, number> {}
+
 /**
  * A `set` by itself. After a conflict it depends only on the key's flags and lock, so that simultaneous ones share a
  * commit. The first attempt does not, because that condition holds a second copy of the value.
@@ -150,9 +155,17 @@ export async function setKey(caller: Caller, change: Change): Promise<void> {
     // Without a write, nothing would show that this member's state is old.
     const put = putNow() ?? (await caller.read({ consistency: "linearizable" }).then(putNow));
     if (put === undefined) return;
+    const key = caller.view.key(name);
     // Whether an instance stays drained depends on the value before.
-    const hasSameHead = attempts > 1 && put.instance === undefined ? sameHeadAs(caller.view.key(name)) : null;
+    const hasSameHead = attempts > 1 && put.instance === undefined ? sameHeadAs(key) : null;
     if (hasSameHead === null) return void (await writeIf(caller, [isUnchanged(caller.view, name)], [put]));
+    if (entryOf(key!).flags !== change.flags) {
+      // Only those of one author, because the audit trail gets one entry.
+      const { token } = caller.identity;
+      const subject = JSON.stringify([caller.name, originOf({ request: caller.request, token }), name]);
+      const writeLast = (puts: readonly KeyPut[]) => writeIf(caller, hasSameHead, puts.slice(-1));
+      return void (await caller.core.shared(FlagWrites).join(subject, key?.modRevision, put, writeLast));
+    }
     // As in Consul, the same value keeps its index.
     const differs = { name, target: "value", is: "!=", value: put.value } as const;
     await writeIf(caller, hasSameHead, [{ kind: "branch", compare: [differs], success: [put], failure: [] }]);
