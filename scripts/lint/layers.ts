@@ -151,6 +151,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "protocols/consul/definition-fields.ts",
       "protocols/consul/filter",
       "protocols/consul/go-values.ts",
+      "protocols/consul/self-description.ts",
       "serving/input/invalid.ts",
       "serving/input/json.ts",
       "serving/input/json-scan.ts",

@@ -83,6 +83,7 @@ async function start(flags: AgentFlags, log: Logger) {
       await openPort("The DNS address", listen, () => DnsServer.open({ listen, respond, logger: log })),
     );
 
+  const meta = settings.nodeMeta ?? {};
   const common = { members, dataDir, log };
   const runner = { ...realRunner(nodeName), sinceOutageMs: () => members.sinceOutageMs() };
   const machine = await Machine.start(
@@ -90,16 +91,16 @@ async function start(flags: AgentFlags, log: Logger) {
       ...common,
       configuration,
       node: nodeName,
+      identity: { address, meta, dns: setup.dns },
       flagToken: flags.token,
       onReload,
     },
     runner,
   ).catch((error: NodeJS.ErrnoException) => Promise.reject(folderError(dataDir ?? "", error) ?? error));
-  const node = { name: nodeName, address, meta: settings.nodeMeta ?? {} };
   const uplink = new Uplink({
     ...common,
     local: machine.state,
-    node,
+    node: { name: nodeName, address, meta },
     version: ownVersion(),
     failsOver: flags.server.length > 1,
   });

@@ -66,7 +66,13 @@ async function site(settings: object = {}) {
     const common = { dataDir, members: { send }, log };
     const configuration = readConfiguration({ paths: [folder], allowsScripts: false });
     const machine = await Machine.start(
-      { ...common, configuration, node: "m1", flagToken: undefined },
+      {
+        ...common,
+        configuration,
+        node: "m1",
+        identity: { address: "10.0.0.1", meta: {}, dns: [] },
+        flagToken: undefined,
+      },
       { time: new HandClock(), run: () => Promise.resolve(null) },
     );
     const node = { name: "m1", address: "192.0.2.1", meta: { rack: "7" } };

@@ -63,7 +63,15 @@ async function start(files: Files = {}, isOpen = false) {
     const configuration = readConfiguration({ paths: [folder], allowsScripts: true });
     const log = { ...silentLogger, warn: record, error: record };
     return Machine.start(
-      { configuration, dataDir, node: "n1", flagToken: "admin", members: { send }, log },
+      {
+        configuration,
+        dataDir,
+        node: "n1",
+        identity: { address: "10.0.0.1", meta: { rack: "1" }, dns: [{ host: "::1", port: 53 }] },
+        flagToken: "admin",
+        members: { send },
+        log,
+      },
       { time: clock, run, sinceOutageMs: () => (world.cluster === "there" ? Infinity : 0) },
     );
   };
@@ -362,4 +370,41 @@ test("a request with too many values or objects is refused before they are read"
     body: "there are more than 2000 objects",
   });
   expect((await register({ Other: Array.from({ length: 20_001 }, () => 0) })).body).toContain("20000 values");
+});
+
+test("without members the agent describes its own machine, to callers that may read anything", async () => {
+  const { ask, put, world } = await start();
+  await put("service/register", "web", web);
+  world.cluster = "away";
+  const read = async (path: string, token = "web") =>
+    JSON.parse((await ask("GET", path, token)).body) as unknown;
+  const own = {
+    Name: "n1",
+    Addr: "10.0.0.1",
+    Status: 1,
+    Tags: { role: "node", build: "1.20.0:", segment: "" },
+  };
+  expect(await read("self")).toMatchObject({
+    Config: { NodeName: "n1", Datacenter: "dc1", Server: false },
+    DebugConfig: { ConnectEnabled: false, DNSPort: 53, DNSAddrs: ["tcp://[::1]:53", "udp://[::1]:53"] },
+    Member: own,
+    Meta: { rack: "1" },
+    Stats: { consul: { leader_addr: "", known_servers: "0" } },
+  });
+  expect(await read("members")).toMatchObject([own]);
+  expect(await read("members?filter=Name==other")).toEqual([]);
+  expect(await read("version")).toMatchObject({ HumanVersion: "1.20.0" });
+  expect(await read("host")).toHaveProperty("Host.hostname");
+  expect(await read("metrics")).toHaveProperty("Gauges.2", {
+    Name: "rollcall.agent.services",
+    Value: 1,
+    Labels: {},
+  });
+  expect((await ask("GET", "metrics?format=prometheus", "web")).body).toContain(
+    "# TYPE rollcall_agent_checks gauge\nrollcall_agent_checks 1\n",
+  );
+
+  expect(await read("members", "")).toEqual([]);
+  for (const path of ["self", "version", "host", "metrics"])
+    expect((await ask("GET", path, "")).status, path).toBe(403);
 });

@@ -86,6 +86,25 @@ test("no read fails when the agent's member freezes or is killed, and DNS outlas
   await waitFor(() => lookUp("late"), { what: "the members have the late registration" });
 }, 180_000);
 
+test("the agent names the leader and the other members while they respond, and itself always", async () => {
+  const { cluster, run, ask } = await start(1);
+  await run().printed("node registered");
+  const described = async () => {
+    const [self, members] = await Promise.all(
+      ["self", "members"].map(async (path) => (await ask(`agent/${path}`)).json()),
+    );
+    return { self, members };
+  };
+  const selfWith = (consul: object) => ({ Config: { NodeName: "m1" }, Stats: { consul } });
+  const own = { Name: "m1", Addr: "127.0.0.7" };
+  expect(await described()).toMatchObject({
+    self: selfWith({ leader_addr: expect.stringContaining("127.0.0.1:"), known_servers: "1" }),
+    members: [own, { Name: "127.0.0.1" }],
+  });
+  await cluster.members[0]!.kill();
+  expect(await described()).toMatchObject({ self: selfWith({ leader_addr: "" }), members: [own] });
+});
+
 test("the agent lends no rights, reloads at SIGHUP, and ends at SIGTERM", async () => {
   const { folder, write, run, ask, lookUp } = await start(1);
   const agent = run();

@@ -12,9 +12,10 @@ import {
   type Rights,
 } from "../../serving/rights.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
+import type { Members } from "../forward/contract.ts";
 import type { Uplink } from "../uplink/uplink.ts";
 import type { Check } from "./check.ts";
-import type { LocalRequest, LocalResponse } from "./contract.ts";
+import type { Identity, LocalRequest, LocalResponse } from "./contract.ts";
 import type { LocalState, Service } from "./state.ts";
 import type { Tokens } from "./tokens.ts";
 
@@ -28,7 +29,9 @@ export interface Call extends LocalRequest {
   readonly state: LocalState;
   readonly tokens: Tokens;
   readonly uplink: LocalUplink;
+  readonly members: Pick<Members, "send">;
   readonly node: string;
+  readonly identity: Identity;
   readonly datacenter: string;
 }
 

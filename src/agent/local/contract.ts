@@ -1,5 +1,6 @@
 /** The services and checks of this machine, as the other parts of the agent see them. */
 
+import type { HostAndPort } from "../../base/lib/host-and-port.ts";
 import type { CheckStatus } from "../../state/registry/checks.ts";
 
 /** A valid body for `PUT /v1/agent/service/register`, without checks. */
@@ -85,6 +86,13 @@ export interface LocalView {
   snapshot(): LocalSnapshot;
   /** Calls `listener` after the snapshot may have changed. */
   onChange(listener: () => void): void;
+}
+
+/** What the agent says about itself, besides its name. */
+export interface Identity {
+  readonly address: string;
+  readonly meta: Readonly<Record<string, string>>;
+  readonly dns: readonly HostAndPort[];
 }
 
 export interface LocalRequest {

@@ -16,9 +16,10 @@ import type { Members } from "../forward/contract.ts";
 import { agentTokenOf } from "../setup.ts";
 import { mustOwnMachine, plain, type Call, type LocalUplink } from "./call.ts";
 import type { Runner } from "./check.ts";
-import type { LocalRequest, LocalResponse, Prepare, Problem } from "./contract.ts";
+import type { Identity, LocalRequest, LocalResponse, Prepare, Problem } from "./contract.ts";
 import * as reads from "./reads.ts";
 import { realRunner } from "./runner.ts";
+import * as self from "./self.ts";
 import { hasLongTtl, StateFile } from "./state-file.ts";
 import { LocalState } from "./state.ts";
 import { Tokens } from "./tokens.ts";
@@ -29,6 +30,7 @@ export interface MachineOptions {
   /** Null keeps nothing over a restart. */
   readonly dataDir: string | null;
   readonly node: string;
+  readonly identity: Identity;
   /** The agent's token from `--token`. It wins over the files. */
   readonly flagToken: string | undefined;
   readonly members: Pick<Members, "send">;
@@ -85,6 +87,11 @@ export class Machine {
     ["PUT", "check/update/", this.#heartbeat(writes.updateCheck)],
     ["PUT", "reload", (call) => this.#reloadFor(call)],
     ["PUT", "leave", (call) => this.#leaveFor(call)],
+    ["GET", "self", self.self],
+    ["GET", "members", self.members],
+    ["GET", "version", self.version],
+    ["GET", "host", self.host],
+    ["GET", "metrics", self.metrics],
     ["GET", "services", reads.services],
     ["GET", "problems", reads.problems],
     ["GET", "checks", reads.checks],
@@ -134,7 +141,7 @@ export class Machine {
         body: `method ${request.method} not allowed`,
       };
     try {
-      const { node } = this.#options;
+      const { members, node, identity } = this.#options;
       const rights = await this.#tokens.rightsOf(request.token);
       if (this.#isStopped) return plain(500, "The agent is stopping");
       const datacenter = this.#tokens.known(request.token)?.verdict.datacenter ?? "";
@@ -145,7 +152,9 @@ export class Machine {
         state: this.state,
         tokens: this.#tokens,
         uplink,
+        members,
         node,
+        identity,
         datacenter,
       });
       // A program may look its service up right after it has changed it.

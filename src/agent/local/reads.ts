@@ -183,7 +183,11 @@ function checksJson({ state, node }: Call, of?: Service) {
   return [...shown, ...(more ? [more] : [])];
 }
 
-async function filtered<Item>({ query }: Call, shape: "service" | "check", items: Item[]): Promise<Item[]> {
+export async function filtered<Item>(
+  { query }: Call,
+  shape: "service" | "check" | "member",
+  items: Item[],
+): Promise<Item[]> {
   const filter = query.get("filter");
   if (!filter) return items;
   // Most agents never need its engine for regular expressions.
@@ -198,7 +202,7 @@ function textOrJson(call: Call, status: number, text: string, value: object): Lo
   return wantsText ? plain(status, text) : json(call, status, value);
 }
 
-function json({ query }: Call, status: number, value: object, headers = {}): LocalResponse {
+export function json({ query }: Call, status: number, value: object, headers = {}): LocalResponse {
   const body = JSON.stringify(value, null, query.has("pretty") ? 4 : 0);
   return { status, headers: { "Content-Type": "application/json", ...headers }, body };
 }

@@ -1,11 +1,9 @@
 /** Instances as Consul's clients see them: a service on a node, with checks. */
 
-import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import { aliveCheckId, givenMetadata } from "../../base/lib/reserved.ts";
 import { checksOf } from "../../serving/legacy/any-version.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
-import { memoize } from "../../base/lib/memoize.ts";
 import { isAliveCheck } from "../../state/registry/agents.ts";
 import { isProbe, serviceCheckId, type Check, type CheckStatus } from "../../state/registry/checks.ts";
 import { effective, isNode, statusOf, type Declaration, type Instance } from "../../state/registry/model.ts";
@@ -15,7 +13,7 @@ import type { ConsulCall } from "./call.ts";
 import { factsOf, isOfConsul, nodeAddressesOf, originalOf, serviceAddressesOf, type Facts } from "./facts.ts";
 import { durationText } from "./go-values.ts";
 import { nodeRecord } from "./lookup.ts";
-import { version } from "./servers.ts";
+import { agentMeta, machineId } from "./self-description.ts";
 
 /** With `service`, the node as that service has it: see `describesNode`. */
 export function nodeJson(call: ConsulCall, name: string, service?: Instance) {
@@ -41,7 +39,7 @@ export function nodeJson(call: ConsulCall, name: string, service?: Instance) {
       ...(own !== null && nodeAddressesOf(own)),
     },
     Meta: {
-      ...(!isExternal && { "consul-network-segment": "", "consul-version": version }),
+      ...(!isExternal && agentMeta),
       ...(own !== null && metaOf(own.declared)),
     } as Readonly<Record<string, string>>,
     ...(own === null ? {} : localityOf(own.declared, factsOf(own))),
@@ -75,14 +73,6 @@ export function describesNode(instance: Instance, other: Instance | undefined): 
     other === undefined || (rank(instance) - rank(other) || other.incarnation - instance.incarnation) > 0
   );
 }
-
-/** A UUID for each machine. Traefik distinguishes instances by the ids of their node and their service. */
-export const machineId = memoize((name) =>
-  createHash("sha256")
-    .update(name)
-    .digest("hex")
-    .replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, "$1-$2-$3-$4-$5"),
-);
 
 /** The tagged addresses that an agent adds for an IP address. */
 function byFamily<Value>(address: string, value: Value): Readonly<Record<string, Value>> {

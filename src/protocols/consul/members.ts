@@ -9,42 +9,21 @@ import { nodesPlace } from "../../state/registry/model.ts";
 import { respondNow } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { shapes } from "./filter/selectors.ts";
-import { aliveOutputs, machineId, nodeChecksJson, nodeJson, type CheckJson } from "./instances.ts";
+import { aliveOutputs, nodeChecksJson, nodeJson, type CheckJson } from "./instances.ts";
 import { agentNode, hasInstancesOn, withNodeSnapshot } from "./lookup.ts";
-import { healthOfMachine, portOf, serversOf, version } from "./servers.ts";
+import { memberJson, selfJson, serfStatuses, version, type Peer } from "./self-description.ts";
+import { healthOfMachine, portOf, serversOf } from "./servers.ts";
 
-/** Programs such as Vault take their own address from it. */
 export async function self(call: ConsulCall): Promise<HttpResponse> {
-  const { datacenter, machine: node } = call;
   const { member } = call.caller;
-  const isAgent = agentNode(call, node) !== null;
-  const Config = {
-    Datacenter: datacenter,
-    PrimaryDatacenter: datacenter,
-    NodeName: node,
-    NodeID: machineId(node),
-    Revision: "",
-    Server: !isAgent,
-    Version: version,
-  };
-  const servers = await serversOf(call.caller.member);
-  const Stats = {
-    consul: {
-      server: String(!isAgent),
-      leader: String(!isAgent && member.leader() === member.id),
-      leader_addr: servers.find(({ isLeader }) => isLeader)?.address ?? "",
-      known_servers: String(servers.length),
-    },
-  };
-  return json(200, {
-    Config,
-    DebugConfig: {},
-    Coord: null,
-    Member: memberJson(call, node, "up"),
-    Stats,
-    Meta: isAgent ? nodeJson(call, node).Meta : {},
-    xDS: {},
+  const servers = await serversOf(member);
+  const peer = peerOf(call, call.machine, "up");
+  const described = selfJson(peer, {
+    isLeader: !peer.isAgent && member.leader() === member.id,
+    leaderAddress: servers.find(({ isLeader }) => isLeader)?.address ?? "",
+    servers: servers.length,
   });
+  return json(200, { ...described, ...(peer.isAgent && { Meta: nodeJson(call, peer.node).Meta }) });
 }
 
 /** Machines, not processes: each once. */
@@ -57,35 +36,17 @@ export async function members(call: ConsulCall): Promise<HttpResponse> {
   const agents = nodes.filter((node) => aliveCheckOf(node) !== undefined).map(({ id }) => id);
   const names = [...new Set([machine, ...servers.map(({ node }) => node), ...agents])];
   const listed = names.map((name) => ({
-    ...memberJson(call, name, healthOfMachine(servers, name) ?? "up"),
+    ...memberJson(peerOf(call, name, healthOfMachine(servers, name) ?? "up")),
     Name: isWide ? `${name}.${datacenter}` : name,
   }));
   return respondNow(call, listed.filter(filterOf(call, shapes.member)));
 }
 
-/** Serf's number and name for each health. */
-const serfStatuses = {
-  up: { code: 1, name: "alive" },
-  unknown: { code: 0, name: "none" },
-  down: { code: 4, name: "failed" },
-} as const;
-
-function memberJson(call: ConsulCall, node: string, ofMembers: MemberHealth) {
+function peerOf(call: ConsulCall, node: string, ofMembers: MemberHealth): Peer {
   const agent = agentNode(call, node);
   const health = agent === null ? ofMembers : hasLivingAgent(agent) ? "up" : "down";
-  const role = agent === null ? "consul" : "node";
-  const Tags = { acls: "0", build: version, dc: call.datacenter, id: machineId(node), role, vsn: "2" };
-  const protocol = { ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2 };
-  const delegate = { DelegateMin: 2, DelegateMax: 5, DelegateCur: 4 };
-  return {
-    Name: node,
-    Addr: agent?.declared.host ?? node,
-    Port: 8301,
-    Tags,
-    Status: serfStatuses[health].code,
-    ...protocol,
-    ...delegate,
-  };
+  const address = agent?.declared.host ?? node;
+  return { node, address, datacenter: call.datacenter, isAgent: agent !== null, health };
 }
 
 /** Consul lists its servers as a service. */

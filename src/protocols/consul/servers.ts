@@ -4,9 +4,6 @@ import { hostOfUrl } from "../../base/lib/host-and-port.ts";
 import { membersWithHealth, type MemberHealth } from "../../serving/member-health.ts";
 import type { MemberFacts } from "../../serving/member.ts";
 
-/** Clients look at it to find out what they may use. This API is that of this release, without the service mesh. */
-export const version = "1.20.0";
-
 export interface Server {
   readonly id: string;
   /** Where clients reach it, without the port. */
