@@ -6,6 +6,7 @@ import { ConfigError } from "../base/config/start-error.ts";
 import type { HostAndPort } from "../base/lib/host-and-port.ts";
 import { isServiceName, serviceNameRule } from "../base/lib/names.ts";
 import { isLoopback } from "../base/net/ip-address.ts";
+import { withAddresses } from "./address-templates.ts";
 import type { Settings } from "./files/contract.ts";
 import { labelsFault } from "./files/definitions.ts";
 
@@ -40,23 +41,33 @@ export interface Setup {
 /** Throws a ConfigError with everything that would not work. */
 export function setupOf(flags: AgentFlags, settings: Settings): Setup {
   const problems = new Set<string>();
-  const ip = (text: string, what: string, flag: string): string => {
-    const plain = text.replace(/^\[(.*)\]$/, "$1");
-    if (isIP(plain) === 0)
+  /** `split`: separates several addresses. */
+  const ips = (text: string, what: string, flag: string, split?: RegExp): string[] => {
+    try {
+      const filled = withAddresses(text).trim();
+      if (filled.includes("{{"))
+        throw new Error('the only templates are {{ GetPrivateIP }} and {{ GetInterfaceIP "NAME" }}');
+      const hosts = (split ? filled.split(split) : [filled]).map((one) => one.replace(/^\[(.*)\]$/, "$1"));
+      if (hosts.some((host) => isIP(host) === 0))
+        throw new Error("only IP addresses are supported, and no names or Unix sockets");
+      return [...new Set(hosts)];
+    } catch (error) {
       problems.add(
-        `${what} is ${JSON.stringify(text)}, which is no IP address. Address templates and Unix sockets are not supported. Give the address with ${flag}.`,
+        `${what} is ${JSON.stringify(text)}, but ${(error as Error).message}. Give the address with ${flag}.`,
       );
-    return plain;
+      return [];
+    }
   };
   const listeners = (own: string | undefined, port: number): HostAndPort[] => {
-    const text = (flags.client || own || settings.clientAddr || "127.0.0.1").trim();
-    const hosts = port <= 0 ? [] : text.includes("{{") ? [text] : [...new Set(text.split(/[\s,]+/))];
-    return hosts.map((host) => ({ host: ip(host, "The client address", "--client"), port }));
+    const text = flags.client || own || settings.clientAddr || "127.0.0.1";
+    return port <= 0
+      ? []
+      : ips(text, "The client address", "--client", /[\s,]+/).map((host) => ({ host, port }));
   };
   const http = listeners(settings.httpAddr, flags.httpPort ?? settings.httpPort ?? 8500);
   const dns = listeners(settings.dnsAddr, flags.dnsPort ?? settings.dnsPort ?? 8600);
   const advertised = flags.advertise || settings.advertiseAddr || settings.bindAddr || "0.0.0.0";
-  const address = ip(advertised, "The address of the node", "--advertise");
+  const [address = ""] = ips(advertised, "The address of the node", "--advertise");
 
   const plain = flags.server.filter((url) => url.startsWith("http:"));
   if (settings.requiresTls && plain.length > 0)

@@ -150,11 +150,11 @@ test("consul leave stops the agent, if the token may operate the cluster", async
   expect(await agent.ended()).toBe(0);
 });
 
-test("the agent refuses a member from another CA, a member without TLS, and an address template", async () => {
+test("the agent refuses a member from another CA, a member without TLS, and an unknown address template", async () => {
   const { folder, urls, write, run } = await start(1);
   await run(`--ca-file ${certificatesFor("n1").file("ca.crt")}`).printed("no member responds");
   await run(`--server ${urls[0]!.replace("https", "http")}`).printed("The files ask for TLS");
-  write("template.hcl", 'advertise_addr = "{{ GetPrivateIP }}"');
+  write("template.hcl", 'advertise_addr = "{{ GetPublicIP }}"');
   expect((await rollcall(["agent", "validate", folder])).stderr).toContain(
     "Give the address with --advertise",
   );
