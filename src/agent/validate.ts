@@ -4,15 +4,16 @@ import { once } from "node:events";
 import { accessSync, constants, existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { dirname, resolve } from "node:path";
-import { folderError, openPort } from "../base/config/start-error.ts";
+import { folderError, openPort, StartError } from "../base/config/start-error.ts";
 import type { HostAndPort } from "../base/lib/host-and-port.ts";
 import { readCa, readFiles } from "./agent.ts";
 import { reportOf } from "./files/report.ts";
 import { setupOf, type AgentFlags } from "./setup.ts";
 
-/** Says what the agent would do. Rejects with a StartError if it would not start, or could not keep its data. */
+/** Says what the agent would do. Rejects with a StartError if it would not start, lose its data, or warn of a mistake. */
 export async function validate(flags: AgentFlags): Promise<string> {
   const configuration = readFiles(flags);
+  if (configuration.mistakes.length > 0) throw new StartError(configuration.mistakes.join("\n"));
   const { warnings, caFile, dataDir, http, dns } = setupOf(flags, configuration.settings);
   if (caFile !== null) readCa(caFile);
   if (dataDir !== null) tryFolder(dataDir);

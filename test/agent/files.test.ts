@@ -154,3 +154,12 @@ test("a setting counts also after thousands of unknown keys, of which only some 
   expect(settings).toEqual({ nodeName: "a" });
   expect(notes.join()).not.toContain("k4999");
 });
+
+test("a link without a target is named as a link", () => {
+  const folder = folderWith();
+  symlinkSync("gone.txt", `${folder}/a.hcl`);
+  for (const path of [folder, `${folder}/a.hcl`])
+    expect(() => readFolder(path)).toThrow(
+      "a.hcl: cannot be read: it is a link to gone.txt, which does not exist",
+    );
+});

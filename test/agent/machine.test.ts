@@ -408,3 +408,13 @@ test("without members the agent describes its own machine, to callers that may r
   for (const path of ["self", "version", "host", "metrics"])
     expect((await ask("GET", path, "")).status, path).toBe(403);
 });
+
+test("a running agent only warns of a near miss, and of a 64th check of the node", async () => {
+  const checks = Array.from({ length: 64 }, (_, i) => ({ name: `c${i}`, ttl: "1m" }));
+  const { world, put } = await start({ "a.json": { node_nmae: "a", checks } });
+  expect(world.logged).toEqual([
+    expect.stringContaining('did you mean "node_name"?'),
+    expect.stringContaining("at most 63 checks"),
+  ]);
+  expect(await put("reload")).toBe(200);
+});

@@ -62,7 +62,13 @@ export interface DefinedService {
 }
 
 /** For one machine. `chars` counts all definitions as JSON. */
-export const machineLimits = { services: 1_000, checks: 4_000, chars: 8 * 1024 * 1024 };
+export const machineLimits = {
+  services: 1_000,
+  checks: 4_000,
+  // The members count the node's heartbeat as one of its checks.
+  checksOfNode: registryLimits.checksPerInstance - 1,
+  chars: 8 * 1024 * 1024,
+};
 
 const scriptTimeoutMsDefault = 30_000;
 

@@ -1,6 +1,6 @@
 /** Reads Consul's configuration: the settings, services and checks of all files. It runs nothing. */
 
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { lstatSync, readdirSync, readFileSync, readlinkSync, statSync, type Stats } from "node:fs";
 import { join } from "node:path";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { printableLine } from "../../base/lib/printable.ts";
@@ -39,6 +39,8 @@ export interface Configuration {
   readonly services: readonly InFile<Omit<DefinedService, "checks">>[];
   /** Of the services and of the node. */
   readonly checks: readonly InFile<DefinedCheck>[];
+  /** These fail `validate`. A running agent only warns, because it can work with the rest. One line each. */
+  readonly mistakes: readonly string[];
   /** What is ignored, or may not do what was meant. One line each. */
   readonly notes: readonly string[];
 }
@@ -69,6 +71,7 @@ class Reading {
   readonly #services: InFile<DefinedService>[] = [];
   readonly #checks: InFile<DefinedCheck>[] = [];
   readonly #faults: string[] = [];
+  readonly #mistakes: string[] = [];
   readonly #notes: string[] = [];
   #bytes = 0;
 
@@ -80,7 +83,7 @@ class Reading {
   }
 
   #filesAt(path: string): string[] {
-    if (!statSync(path).isDirectory()) return [path];
+    if (!statOf(path).isDirectory()) return [path];
     const files = [];
     for (const name of readdirSync(path).toSorted()) {
       const file = join(path, name);
@@ -94,7 +97,7 @@ class Reading {
   }
 
   #addFile(file: string): void {
-    const stats = statSync(file);
+    const stats = statOf(file);
     if (stats.isDirectory()) return;
     if (!stats.isFile()) throw new Error("it is not a regular file");
     if (stats.size > fileBytesMax) throw new Error("it is larger than 1 MiB");
@@ -150,7 +153,7 @@ class Reading {
   }
 
   finish(source: ConfigurationSource): Configuration {
-    const { settings, faults, notes } = settle(this.#settings);
+    const { settings, faults, mistakes, notes } = settle(this.#settings);
     const services = this.#lastOfEach("service", this.#services, ({ body }) => body.ID);
     // As in Consul, a service that is defined again keeps the checks that the later definition does not replace.
     const inServices = this.#services.flatMap(({ checks, file }) =>
@@ -168,6 +171,7 @@ class Reading {
       settings,
       services,
       checks,
+      mistakes: firstLines([...mistakes, ...this.#mistakes]),
       notes: firstLines([...notes, ...this.#notes]),
     };
   }
@@ -200,6 +204,10 @@ class Reading {
           ? faultOfChecks(own)
           : `service_id is ${preview(id)}, but no file has a service with this id`;
       if (fault !== null) this.#faults.push(`${placeOf(own.at(-1)!)}: ${fault}`);
+      else if (id === "" && own.length > machineLimits.checksOfNode)
+        this.#mistakes.push(
+          `${placeOf(own.at(-1)!)}: a node may have at most ${machineLimits.checksOfNode} checks, so one of them does not count`,
+        );
     }
     for (const check of checks) {
       const [kind, ...others] = kindsOf(check.fields);
@@ -216,6 +224,13 @@ class Reading {
         `${placeOf(excess)}: a machine may have at most ${machineLimits.services} services and ${machineLimits.checks} checks`,
       );
   }
+}
+
+/** `ls` shows a link without a target, so "no such file" would mislead. */
+function statOf(path: string): Stats {
+  const stats = statSync(path, { throwIfNoEntry: false }) ?? lstatSync(path);
+  if (stats.isSymbolicLink()) throw new Error(`it is a link to ${readlinkSync(path)}, which does not exist`);
+  return stats;
 }
 
 export function placeOf({ file, line }: InFile<{ line: number }>): string {

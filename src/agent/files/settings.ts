@@ -98,6 +98,13 @@ const consequences = new Map([
 const knownPaths = new Set([...readers.keys(), ...refused.keys(), ...consequences.keys(), ...definitionKeys]);
 const blocks = new Set([...knownPaths].flatMap(blocksAround));
 
+/** A near miss of one of these would silently change what the agent does. */
+const effectivePaths = [
+  ...new Set([...readers.keys(), ...refused.keys()].flatMap((path) => [...blocksAround(path), path])),
+];
+/** Consul's own settings that look like a near miss. */
+const lookalikes = ["addresses.https", "advertise_addrs"];
+
 /** Consul has fewer. Further names are ignored without a look, because each takes a search for the nearest one. */
 const namesMax = 500;
 
@@ -133,7 +140,9 @@ export function addSetting(given: GivenSettings, file: string, key: string, valu
 }
 
 /** Later files override earlier ones, but maps add up. */
-export function settle(given: GivenSettings): { settings: Settings; faults: string[]; notes: string[] } {
+export function settle(
+  given: GivenSettings,
+): { settings: Settings } & Record<"faults" | "mistakes" | "notes", string[]> {
   const entries = Object.entries(used).flatMap(([name, [read, ...paths]]) => {
     const results = paths
       .filter((path) => given.has(path))
@@ -148,18 +157,34 @@ export function settle(given: GivenSettings): { settings: Settings; faults: stri
     // Any of its paths turns a flag on.
     return results.length === 0 ? [] : [[name, results.includes(true) || results.at(-1)]];
   });
-  const [faults, notes, ignored]: [string[], string[], string[]] = [[], [], []];
+  const [faults, mistakes, notes, ignored]: [string[], string[], string[], string[]] = [[], [], [], []];
   for (const [path, all] of given) {
     const last = all.at(-1)!;
     const active = ("scalar" in last.value ? [last] : all).find(({ value }) => isInEffect(path, value));
     const place = active && `${active.file}:${active.value.line}`;
+    const meant = meantBy(path);
     if (place && refused.has(path)) faults.push(`${place}: ${path} is not supported: ${refused.get(path)}`);
     else if (place && consequences.has(path))
       notes.push(`${place}: despite ${path}, ${consequences.get(path)}`);
+    else if (meant !== null)
+      mistakes.push(
+        `${last.file}:${last.value.line}: ${preview(path)} is not a setting; did you mean "${meant}"?`,
+      );
     else if (!readers.has(path)) ignored.push(path);
   }
   if (ignored.length > 0) notes.push(`These settings are ignored: ${ignored.toSorted().join(", ")}`);
-  return { settings: Object.fromEntries(entries), faults, notes };
+  return { settings: Object.fromEntries(entries), faults, mistakes, notes };
+}
+
+/** The setting in the same block of which this is a near miss. Null for none. */
+function meantBy(path: string): string | null {
+  if (knownPaths.has(path) || lookalikes.includes(path)) return null;
+  const block = path.slice(0, path.lastIndexOf(".") + 1);
+  const siblings = effectivePaths
+    .filter((one) => one.startsWith(block) && !one.includes(".", block.length))
+    .map((one) => one.slice(block.length));
+  const meant = nearestName(path.slice(block.length, block.length + 64), siblings);
+  return meant && block + meant;
 }
 
 function isInEffect(path: string, value: Value): boolean {

@@ -214,7 +214,8 @@ export class Machine {
 
   #load(configuration: Configuration): void {
     const { flagToken, log } = this.#options;
-    const { files, services, checks, notes, settings } = configuration;
+    const { files, services, checks, mistakes, notes, settings } = configuration;
+    for (const mistake of mistakes) log.warn({}, mistake);
     for (const note of notes) if (!this.#loaded?.notes.includes(note)) log.warn({}, note);
     this.#loaded = configuration;
     this.#tokens.deniesWhileAway = settings.downPolicy === "deny";

@@ -3,7 +3,6 @@
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import type { CheckStatus } from "../../state/registry/checks.ts";
-import { registryLimits } from "../../state/registry/limits.ts";
 import {
   faultOfChecks,
   machineLimits,
@@ -201,12 +200,8 @@ export class LocalState implements LocalView, CheckOwner {
     const fault = faultOfChecks(checks);
     if (fault !== null) throw new RollcallError("invalid_argument", fault);
     const serviceId = body?.ID ?? checks[0]!.fields.ServiceID;
-    // The members count the node's heartbeat as one of its checks.
-    if (serviceId === "" && checks.length >= registryLimits.checksPerInstance)
-      throw new RollcallError(
-        "invalid_argument",
-        `A node has at most ${registryLimits.checksPerInstance - 1} checks.`,
-      );
+    if (serviceId === "" && checks.length > machineLimits.checksOfNode)
+      throw new RollcallError("invalid_argument", `A node has at most ${machineLimits.checksOfNode} checks.`);
     const [oldChecks, oldBody] = [this.checksOf(serviceId), body && this.#services.get(body.ID)?.body];
     const added = charsOf([...checks, body]) - charsOf([...oldChecks.map(({ defined }) => defined), oldBody]);
     const present = [
