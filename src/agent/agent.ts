@@ -20,6 +20,7 @@ import { Machine } from "./local/machine.ts";
 import { realRunner } from "./local/runner.ts";
 import { createLog } from "./log.ts";
 import { setupOf, type AgentFlags } from "./setup.ts";
+import { notifyReady } from "./systemd.ts";
 import { Uplink } from "./uplink/uplink.ts";
 
 /** A disk that hangs must not keep the process from ending. */
@@ -107,6 +108,8 @@ async function start(flags: AgentFlags, log: Logger) {
   wired.resolve();
   const ports = { http: setup.http.map(hostAndPort).join(), dns: setup.dns.map(hostAndPort).join() };
   log.info({ node: nodeName, address, ...ports }, "agent started");
+  // Without waiting for the members, so that the machine also boots during an outage.
+  notifyReady(log);
   void uplink.ready.then(() => {
     log.info({ node: nodeName }, "node registered");
     return warnOfOtherDatacenter(members, settings.datacenter, log);

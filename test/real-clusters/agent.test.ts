@@ -2,9 +2,10 @@
 
 import { hash } from "node:crypto";
 import { Resolver } from "node:dns/promises";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { folderWith } from "../agent/folder.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { rollcall } from "../support/command.ts";
@@ -159,6 +160,20 @@ test("the agent refuses a member from another CA, a member without TLS, and an u
     "Give the address with --advertise",
   );
   expect((await rollcall(["agent", "validate", folder, "--advertise", "127.0.0.7"])).status).toBe(0);
+});
+
+test("the agent tells systemd that it is ready, without waiting for a member", async () => {
+  const [http, server] = await freePorts(2);
+  const folder = folderWith({ "systemd-notify": '#!/bin/sh\necho "$NOTIFY_SOCKET $*" > "$0.sent"\n' });
+  chmodSync(`${folder}/systemd-notify`, 0o755);
+  const flags = `--advertise 127.0.0.1 --http-port ${http} --dns-port -1 --server 127.0.0.1:${server}`;
+  const environment = `NOTIFY_SOCKET=${folder}/socket PATH="${folder}:$PATH"`;
+  await new ShellProcess(`env ${environment} ./scripts/rollcall agent ${flags}`).printed("agent started");
+  const sent = `${folder}/systemd-notify.sent`;
+  await waitFor(() => existsSync(sent) && readFileSync(sent, "utf8").endsWith("\n"), {
+    what: "systemd is told",
+  });
+  expect(readFileSync(sent, "utf8")).toBe(`${folder}/socket --ready\n`);
 });
 
 test.for(["-config-dir=a", "-node=a", "-syslog"])("Consul's flag %s is refused by its name", async (flag) => {

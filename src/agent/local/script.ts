@@ -18,7 +18,7 @@ export async function runScript(
   // The output goes to all readers of the service, and a script may print its environment.
   const env = Object.fromEntries(
     Object.entries(process.env).filter(
-      ([name]) => !/^(?:ROLLCALL_|CONSUL_(?:HTTP_TOKEN|HTTP_AUTH|LOCAL_CONFIG))/.test(name),
+      ([name]) => !/^(?:ROLLCALL_|NOTIFY_SOCKET$|CONSUL_(?:HTTP_TOKEN|HTTP_AUTH|LOCAL_CONFIG))/.test(name),
     ),
   );
   // `detached` gives it a process group of its own.
