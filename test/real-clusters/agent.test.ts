@@ -110,8 +110,10 @@ test("the agent lends no rights, reloads at SIGHUP, and ends at SIGTERM", async 
   const { folder, write, run, ask, lookUp } = await start(1);
   const agent = run();
   await agent.printed("node registered");
-  for (const path of ["kv/a", "agent/service/deregister/web", "agent/reload", "rollcall/leave/m1"])
+  for (const path of ["kv/a", "agent/service/deregister/web", "agent/reload"])
     expect((await ask(path, { method: "PUT", headers: {} })).status, path).toBe(403);
+  const leaving = await ask("rollcall/leave/m1", { method: "PUT", headers: {} });
+  expect([leaving.status, await leaving.text()]).toEqual([400, expect.stringContaining("must have the key")]);
   const asReader = { headers: { "X-Consul-Token": reader } };
   expect(await (await ask("agent/services", asReader)).json()).toMatchObject({ web: { Datacenter: "dc1" } });
   expect((await ask("agent/service/deregister/web", { method: "PUT", ...asReader })).status).toBe(403);
