@@ -2,7 +2,7 @@
 
 import { isPending, isProbe, type Check } from "./checks.ts";
 import { registryLimits } from "./limits.ts";
-import { isNode, type Instance, type Declaration } from "./model.ts";
+import { isNode, ownHold, type Instance, type Declaration } from "./model.ts";
 
 export const ttlExpired = "TTL expired";
 
@@ -49,10 +49,15 @@ export function addressOf({ host, port }: Pick<Declaration, "host" | "port">): s
   return `${host} ${port}`;
 }
 
-/** The address of an instance that only a probe keeps down, so that it would return with any program there. */
+/** Its probe would have failed by now, were it not held. */
+export function hasHeldProbe(instance: Instance): boolean {
+  return ownHold(instance) !== null && instance.checks.some(({ result }) => result.silentFor.length > 0);
+}
+
+/** The address of an instance that only a probe finds dead, so that it would return with any program there. */
 export function deadAddressOf(instance: Instance): string | null {
   const { hasLease, declared, checks } = instance;
   // Any number of services on one machine may have no port.
   if (hasLease || isNode(instance) || declared.port === 0) return null;
-  return checks.some(isUnreachable) ? addressOf(declared) : null;
+  return checks.some(isUnreachable) || hasHeldProbe(instance) ? addressOf(declared) : null;
 }

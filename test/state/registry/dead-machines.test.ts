@@ -6,7 +6,7 @@ import type { Envelope } from "../../../src/state/machine/commands.ts";
 import type { CheckDefinition } from "../../../src/state/registry/checks.ts";
 import type { CheckReport, Register } from "../../../src/state/registry/commands.ts";
 import { nodesPlace, statusOf, type InstanceKey } from "../../../src/state/registry/model.ts";
-import { Harness } from "../machine/harness.ts";
+import { anEnvelope, Harness } from "../machine/harness.ts";
 import { checked, tcpCheck, ttlCheck } from "../../support/checks.ts";
 import { aKey, register } from "../../support/commands.ts";
 
@@ -183,6 +183,28 @@ test.for<[string, number, Register, Partial<Envelope>, string[]]>([
   tell(harness, aKey("a"), "tcp", "silent");
   harness.restart();
   harness.pass(deadMs);
+  harness.ok(arrival, sender);
+  expect(harness.ids()).toEqual(left);
+});
+
+test.for<[string, Register, Partial<Envelope>, string[]]>([
+  ["goes at once for another team's program on that machine", payments, { by: "pay", ...fromTheMachine }, []],
+  ["stays if another team only names its address", payments, { by: "pay", ...elsewhere }, ["a"]],
+  ["stays while its process returns under new ids", onMachine("m2", [], "management"), { by: "shop" }, ["a"]],
+])("a probed service that is held %s", ([, arrival, sender, left]) => {
+  const harness = new Harness();
+  for (const one of [onMachine("a", [tcpCheck()]), onMachine("m", [tcpCheck()], "management")])
+    harness.ok(one, { by: "shop" });
+  const hold = { cause: "probes", member: null, heardAt: 0, until: minute, locksUntil: minute } as const;
+  for (const key of [aKey("a"), aKey("m", "management")]) {
+    tell(harness, key, "tcp", "passing");
+    const reports = [{ ...key, incarnation: null, check: "tcp", outcome: "silent", output: "" } as const];
+    harness.entry(anEnvelope({ kind: "reportChecks", reports, voters: ["n1"] }));
+    const marks = [{ incarnation: harness.find(key).incarnation, dueAt: harness.now, hold }];
+    harness.entry(anEnvelope({ kind: "expire", decisions: { ends: [], marks } }));
+  }
+  expect(harness.find(aKey("a")).held).not.toBeNull();
+  harness.restart();
   harness.ok(arrival, sender);
   expect(harness.ids()).toEqual(left);
 });

@@ -16,7 +16,7 @@ import type { RegistryState } from "../data/registry-state.ts";
 import { RemovedService } from "../data/removed-services.ts";
 import { registryLimits } from "../limits.ts";
 import { isNode, nodeOf, type Declaration, type Instance, type InstanceKey } from "../model.ts";
-import { addressOf, endsWithMachine, isOnlySilent, reapingTime, silentMs } from "../silence.ts";
+import { addressOf, endsWithMachine, hasHeldProbe, isOnlySilent, reapingTime, silentMs } from "../silence.ts";
 import { nameCheck } from "../status.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
 import { expireCheck, setDeadlines } from "./checks.ts";
@@ -36,9 +36,14 @@ export function noteArrival(context: Context, command: Register): void {
   if (record !== null) abandonChecks(context, record);
   claimAddress(context, command, declared);
 
-  const dead = state.byDeadAddress
-    .on(addressOf(command.declared))
-    .filter((one) => isReplaced(context, one, command));
+  const there = state.byDeadAddress.on(addressOf(declared));
+  // A process that returns under new ids registers its services one by one.
+  const isReturn = there.some(
+    ({ instance }) => instance.namespace === namespace && instance.service === service,
+  );
+  const dead = there.filter(
+    (one) => isReplaced(context, one, command) && !(isReturn && one.instance.held !== null),
+  );
   const reason = `its address went to ${command.service}/${command.id}`;
   for (const registration of oldestOf(dead, registryLimits.followersPerEntry))
     removeInstance(context, registration, "expired", { type: "expired", reason, mayReturn: false });
@@ -90,6 +95,7 @@ function isReplaced(context: Context, dead: Registration, command: Register): bo
   const { instance } = dead;
   if (instance.namespace === command.namespace && instance.service === command.service) return false;
   if (wasThere(state.catalog.find(command), command.declared) || !mayReplace(context, dead)) return false;
+  if (hasHeldProbe(instance)) return true;
   return silentChecks(dead, state.now, registryLimits.deadAfterMs).some(({ definition }) =>
     isProbe(definition),
   );

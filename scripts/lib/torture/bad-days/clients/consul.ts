@@ -20,7 +20,7 @@ const heartbeatMs = 20_000;
 async function register(site: Target, { service, host, port }: Provider, check: object): Promise<Call> {
   const call = httpCaller(urlOf(site, "consul"), site.token, timeoutMs);
   const Check = { ...check, DeregisterCriticalServiceAfter: "1m" };
-  const body = { ID: host, Name: service, Address: host, Port: port, Check };
+  const body = { ID: `${service}-${host}`, Name: service, Address: host, Port: port, Check };
   const isRegistered = async (): Promise<boolean> =>
     (await call("PUT", "/v1/agent/service/register", body)).status === 200;
   await waitFor(isRegistered, { what: `${service} is registered`, everyMs: 1_000 });
@@ -65,7 +65,7 @@ export const consulTtl: Protocol = {
     await sleep(Math.random() * heartbeatMs);
     await repeat(
       heartbeatMs,
-      () => call("PUT", `/v1/agent/check/pass/service:${provider.host}`),
+      () => call("PUT", `/v1/agent/check/pass/service:${provider.service}-${provider.host}`),
       provider.signal,
     );
   },
