@@ -119,10 +119,19 @@ export class ExpiryView {
     });
   }
 
-  /** A service stays in one part if it fits, so that a part needs few siblings. */
+  /** Every part has the namespaces with the fewest deadlines, so that a silent fleet does not delay the others. */
   #partOf(all: readonly Due[], now: number, part: number): readonly Due[] {
+    if (all.length <= partSize) return all;
+    const namespaces = Map.groupBy(all, (due) => providersOf(this.#stores, due)[0]?.instance.namespace);
+    const sorted = [...namespaces.values()].sort((left, right) => left.length - right.length);
+    let size = 0;
+    const cut = sorted.findIndex(({ length }) => (size += length) > partSize / 2);
+    return [...sorted.slice(0, cut).flat(), ...this.#inTurn(sorted.slice(cut).flat(), now, part)];
+  }
+
+  /** A service stays in one part if it fits, so that a part needs few siblings. */
+  #inTurn(all: readonly Due[], now: number, part: number): readonly Due[] {
     const parts = Math.ceil(all.length / partSize);
-    if (parts <= 1) return all;
     let fresh = 0;
     return all.filter((due) => {
       if (now - due.at < freshMs && (fresh += 1) <= partSize / 2) return true;

@@ -133,11 +133,14 @@ export function noteRegistration(
   });
 }
 
-/** It stays evidence for those that fell silent with it. And some clients return under a new id. */
-export function noteDeparture(state: RegistryState, registration: Registration): void {
+/**
+ * To be called before a provider is removed, or its TTL check fails. It stays evidence for those that fell silent with it.
+ * And some clients return under a new id.
+ */
+export function noteDeparture(state: RegistryState, registration: Registration, byChecks = false): void {
   const { departures, now } = state;
   const { instance } = registration;
-  const silence = presentSilence(state, registration, false);
+  const silence = presentSilence(state, registration, byChecks);
   if (silence === null) return;
   for (const [place, old] of departures) {
     if (departures.size < departuresMax && isRecent(old, now)) break;

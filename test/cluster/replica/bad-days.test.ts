@@ -58,7 +58,8 @@ describe("the living stay", () => {
       const fleet = new Fleet(seed, machines(60));
       const end = fault(fleet);
       fleet.random.pick(fleet.providers).die({ closes: false });
-      fleet.lateMsMax = lastsMs + 90_000;
+      // The time that was lost, a second TTL if its member had trouble too, and an election.
+      fleet.lateMsMax = lastsMs + 90_000 + 3_000;
       fleet.pass(lastsMs);
       end();
       fleet.pass(65_000);
@@ -166,7 +167,13 @@ describe("the dead leave", () => {
       const fleet = new Fleet(seed, hosts);
       fleet.lateMsMax = 2_000;
       const closes = fleet.random.chance(0.5);
-      for (const provider of fleet.providers.filter((_, i) => dies(i))) provider.die({ closes });
+      const dead = fleet.providers.filter((_, i) => dies(i));
+      for (const provider of dead) provider.die({ closes });
+      // A third may look like more while the TTL checks of the living are not due yet. The first to report settles it.
+      for (const provider of dead.filter(
+        ({ kind }) => kind === kinds.consul && name === "a third of the fleet",
+      ))
+        provider.leavesByMs = provider.dueMs! + kinds.consul.everyMs / 2 + fleet.lateMsMax;
       fleet.passUntilTheDeadHaveLeft();
     });
 

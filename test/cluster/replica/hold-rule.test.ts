@@ -125,6 +125,49 @@ test("in a partial cut, the peers that have left already still count for one tha
   expect([shop.ids("cart"), shop.ids("mail")]).toEqual([pods("cart", 2, 3), ["mail1"]]);
 });
 
+test("in a partial cut, TTL checks that have failed already still count for one that is due later", () => {
+  const shop = new Shop();
+  const all = [...pods("cart", 4), ...pods("pay", 4), "mail1"];
+  const cut = new Set([...pods("cart", 2), ...pods("pay", 2), "mail1"]);
+  for (const pod of all)
+    shop.ok({
+      ...checked(pod, [ttlCheck("ttl", 30_000)]),
+      service: serviceOf(pod),
+      declared: aDeclaration({ host: pod }),
+    });
+  for (let second = 1; second <= 60; second += 1) {
+    shop.pass(1_000);
+    const due = all.filter(
+      (pod) => second % 10 === (pod === "mail1" ? 3 : 1) && !(second > 25 && cut.has(pod)),
+    );
+    const reports = due.map((pod) => ({
+      ...report(pod, "ttl", "passing").reports[0]!,
+      service: serviceOf(pod),
+    }));
+    shop.ok({ kind: "reportChecks", reports, voters: [] });
+  }
+  expect([statusOf(shop.find(aKey("cart1", "cart"))), shop.heldOf("mail1")?.cause]).toEqual([
+    "down",
+    "silence",
+  ]);
+});
+
+test.each([
+  [["cart"], 9],
+  [["cart", "pay"], 12],
+])("if %j of four services fall silent on three shared machines, %i instances stay", (silent, expected) => {
+  const shop = new Shop();
+  for (const [port, service] of ["cart", "pay", "mail", "web"].entries())
+    for (const [i, pod] of pods(service, 3).entries()) {
+      shop.ok(register(pod, { host: `h${i}`, port: port + 1, ttlMs }, service));
+      shop.living.add(pod);
+    }
+  shop.run(6);
+  shop.silence(...silent.flatMap((service) => pods(service, 3)));
+  shop.run(11);
+  expect(shop.registry.instanceCount).toBe(expected);
+});
+
 test("instances that were registered and never renewed expire on time", () => {
   const shop = new Shop();
   shop.start("cart1", "pay1");
@@ -481,4 +524,17 @@ test("a very large silent fleet is judged in parts, which together have every in
   const parts = [0, 1, 2].map((number) => evaluate(shop.registry.expiry, 20_000, { number }).marks);
   expect(Math.max(...parts.map(({ length }) => length))).toBeLessThan(2_500);
   expect(new Set(parts.flat().map(({ incarnation }) => incarnation)).size).toBe(all.length);
+});
+
+test("a very large silent fleet does not delay a dead provider of another namespace", () => {
+  const shop = new Shop();
+  const all = Array.from({ length: 5_000 }, (_, i) =>
+    anEnvelope({ ...register(`p${i}`, { host: `h${i}`, ttlMs }, `s${i % 500}`), namespace: "staging" }),
+  );
+  shop.entry(...all);
+  shop.now += 3_000;
+  shop.entry(...all);
+  shop.start("mail1");
+  const ends = [0, 1, 2].map((number) => evaluate(shop.registry.expiry, 20_000, { number }).ends.length);
+  expect(ends).toEqual([1, 1, 1]);
 });

@@ -68,7 +68,8 @@ describe("a dead provider leaves at its usual time", () => {
       ["a", "b", "c"].flatMap((service) => production[service]!),
       fiveMinutes,
     );
-    fleet.pass(kind.ttlMs + 10_000);
+    // Its last renewal comes after the last of them was missed.
+    fleet.pass(kind.ttlMs + Math.max(10_000, kind.everyMs));
     fleet.kill(production["one"]!, onTime);
     fleet.pass(onTime(kind) + 100);
   });

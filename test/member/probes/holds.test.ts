@@ -77,6 +77,16 @@ test.each(Object.keys(cuts).flatMap((name) => silences.map((how) => [name, how] 
   },
 );
 
+test.each([
+  [9, 12],
+  [6, 6],
+])("if %i of 12 are cut off in services of four, with probes 10 s apart, %i stay", async (cut, expected) => {
+  const fleet = await healthy({ serviceOf: (i) => i % 3, check: { intervalMs: 10_000 } });
+  fleet.target = (id) => (Number(id) < cut ? "silent" : "passing");
+  await fleet.pass(25_000);
+  expect(passing(fleet)).toBe(expected);
+});
+
 const deaths: Record<string, Shape & { readonly dead: number }> = {
   "one process": { dead: 1 },
   "one machine with 30 services": { size: 33, dead: 30, machineOf: (i) => Math.max(i, 29) },

@@ -25,6 +25,8 @@ export interface ServiceCount {
   /** Those that are silent, or have been since the provider fell silent. */
   readonly interrupted: number;
   readonly uninterrupted: number;
+  /** Those that are up, and have been neither heard nor missed. */
+  readonly unknown: number;
   /** Since when any of the service has been heard; Infinity if none has. */
   readonly firstHeardAt: number;
 }
@@ -33,18 +35,26 @@ type Place = Pick<PeerFacts, "host" | "service">;
 
 /** The machines of some providers. */
 export class Machines {
-  readonly silent = new Set<string>();
-  /** Those of `silent` that are back. */
-  readonly returned = new Set<string>();
-  readonly uninterrupted = new Set<string>();
-  /** The services of `silent` and of `uninterrupted`. */
+  /** By host: how many of its providers are silent, and how many are uninterrupted. */
+  readonly #silent = new Map<string, number>();
+  readonly #uninterrupted = new Map<string, number>();
+  /** The silent hosts that are back. */
+  readonly #returned = new Set<string>();
+  /** The services of the silent and of the uninterrupted. */
   readonly #silentServices = new Set<string>();
   readonly #uninterruptedServices = new Set<string>();
 
   /** Whether the fault may be on the way to Rollcall. One machine fails by itself, and one service may shrink. */
   get haveFallenSilent(): boolean {
-    const { silent, uninterrupted } = this;
-    const areMany = silent.size > silentShare * (silent.size + uninterrupted.size);
+    const silent = this.#silent;
+    let [silentMachines, machines] = [0, this.#uninterrupted.size];
+    // A machine on which others were heard counts in proportion.
+    for (const [host, count] of silent) {
+      const heard = this.#uninterrupted.get(host) ?? 0;
+      silentMachines += count / (count + heard);
+      if (heard === 0) machines += 1;
+    }
+    const areMany = silentMachines > silentShare * machines;
     const [service, another] = this.#silentServices;
     return (
       areMany && silent.size > 1 && (another !== undefined || !this.#uninterruptedServices.has(service!))
@@ -53,17 +63,17 @@ export class Machines {
 
   /** Whether it certainly was, because the dead do not return. */
   get areReturning(): boolean {
-    return this.haveFallenSilent && this.returned.size >= Math.max(2, returnedShare * this.silent.size);
+    return this.haveFallenSilent && this.#returned.size >= Math.max(2, returnedShare * this.#silent.size);
   }
 
   addSilent({ host, service }: Place, isBack = false): void {
-    this.silent.add(host);
+    this.#silent.set(host, (this.#silent.get(host) ?? 0) + 1);
     this.#silentServices.add(service);
-    if (isBack) this.returned.add(host);
+    if (isBack) this.#returned.add(host);
   }
 
   addUninterrupted({ host, service }: Place): void {
-    this.uninterrupted.add(host);
+    this.#uninterrupted.set(host, (this.#uninterrupted.get(host) ?? 0) + 1);
     this.#uninterruptedServices.add(service);
   }
 }
@@ -101,7 +111,7 @@ export class Census {
     // A member that has just started does not know since when a peer is back. The mark has the earlier leader's answer.
     const unknownSince = ownHold(instance) === null ? silence.heardAt : this.#now;
     return once(this.#services, `${name} ${keyOf(silence)} ${unknownSince === this.#now}`, () => {
-      const count = { interrupted: 0, uninterrupted: 0, firstHeardAt: Infinity };
+      const count = { interrupted: 0, uninterrupted: 0, unknown: 0, firstHeardAt: Infinity };
       const siblings = (): Provider[] =>
         this.#view.siblings(instance, silence.isOfCheck).filter(({ speaksFor }) => speaksFor !== "nothing");
       for (const peer of this.#peersOf(name, siblings)) {
@@ -109,7 +119,7 @@ export class Census {
         const isHeard = this.#isHeard(peer, own, silence);
         if (own !== null) count.interrupted += 1;
         // An instance that gets no calls cannot stand in for a silent one.
-        else if (isHeard && statusOf(peer.instance) === "up") count.uninterrupted += 1;
+        else if (statusOf(peer.instance) === "up") count[isHeard ? "uninterrupted" : "unknown"] += 1;
         const since = peer.heardSince < 0 ? unknownSince : heardSince(peer, silence);
         if (isHeard) count.firstHeardAt = Math.min(count.firstHeardAt, since);
       }
@@ -135,16 +145,20 @@ export class Census {
         for (const machines of groupsOf(peer)) machines.addSilent(peer, isBack);
         if (areTogether(own, silence)) missed.push(own.missedAt);
       };
-      for (const [peer, own] of peers) {
+      for (const [peer, own] of peers)
         if (own !== null && (areTogether(own, silence) || firstHeardAt === Infinity))
           addSilent(peer, own, own.endedAt <= this.#now);
-        // A provider that has registered since says nothing about that time.
-        else if (own === null && wasHeard(peer, silence) && peer.heardSince <= silence.missedAt)
-          for (const machines of groupsOf(peer)) machines.addUninterrupted(peer);
-      }
       for (const gone of this.#departedFrom(namespace))
         if (areTogether(gone.silence, silence)) addSilent(gone, gone.silence, false);
       const missedAt = missed.sort((left, right) => left - right)[missed.length >> 1] ?? Infinity;
+      const shared = {
+        ...silence,
+        missedAt: Math.max(silence.heardAt, Math.min(silence.missedAt, missedAt)),
+      };
+      for (const [peer, own] of peers)
+        // A provider that has registered since says nothing about that time.
+        if (own === null && wasHeard(peer, shared) && peer.heardSince <= silence.missedAt)
+          for (const machines of groupsOf(peer)) machines.addUninterrupted(peer);
       return { all, connected, firstHeardAt, missedAt };
     });
   }

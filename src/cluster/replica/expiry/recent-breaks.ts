@@ -9,7 +9,7 @@ import { keyText } from "../../../state/registry/data/registration.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 
 /** By how much the members' reports of one event differ on busy machines. Each break adds 1 ms, up to the second time. */
-const [awaitedMs, awaitedMsMax] = [1_800, 5_000];
+export const [awaitedMs, awaitedMsMax] = [1_800, 5_000];
 
 /** Everyday churn stays below this share of a namespace. */
 const unusualShare = 0.01;

@@ -32,7 +32,7 @@ export interface Evaluation extends Decisions {
 interface Extras {
   /** They may be newer than those of the state. */
   readonly troubles?: readonly TroubleSpan[];
-  readonly breaks?: RecentBreaks;
+  readonly breaks?: Pick<RecentBreaks, "awaitedMs">;
   readonly wallMs?: number;
   /** Counts the evaluations. If very many deadlines have passed, each evaluation judges another part. */
   readonly number?: number;
@@ -56,7 +56,7 @@ class Rule {
   readonly #view: ExpiryView;
   readonly #now: number;
   readonly #troubles: readonly TroubleSpan[];
-  readonly #breaks: RecentBreaks | undefined;
+  readonly #breaks: Extras["breaks"];
   readonly #wallMs: number | undefined;
   readonly #lost: LostTime;
   readonly #census: Census;
@@ -225,8 +225,9 @@ class Rule {
   /** 0 if half of its service was heard without a break. */
   #returnsBy(one: Case): number {
     const count = this.#countOf(one);
-    const isFew =
-      count.interrupted <= mostDown(count.interrupted + count.uninterrupted, one.service.settings);
+    // Probes of one fault fail up to an interval apart, and would otherwise leave one by one.
+    const interrupted = count.interrupted + (one.wait.kind === "probe" ? count.unknown : 0);
+    const isFew = interrupted <= mostDown(interrupted + count.uninterrupted, one.service.settings);
     return isFew ? 0 : returnsBy(one, count);
   }
 

@@ -28,7 +28,7 @@ import { isSame } from "../declaration.ts";
 import { registryLimits } from "../limits.ts";
 import { ownHold, statusOf, plainHealth, type Declaration, type Instance } from "../model.ts";
 import { countExpiry } from "../data/expiry-window.ts";
-import { noteSignOfLife } from "../hearing.ts";
+import { noteDeparture, noteSignOfLife } from "../hearing.ts";
 import { areFewDown, protectedUntil } from "../version-9/protection.ts";
 import { never, type Registration } from "../data/registration.ts";
 import { hasCriticalCheck, type Service } from "../data/service.ts";
@@ -219,6 +219,7 @@ export function expireCheck(context: Context, registration: Registration): boole
     removeInstance(context, registration, "expired", { type: "expired", reason });
     return true;
   }
+  if (!isProbe(check.definition)) noteDeparture(context.state, registration, true);
   if (isHeld)
     change(place, { status: "critical", isHeld: false }, `failed, and protection has ended: ${output}`);
   else if (isProbe(check.definition))
