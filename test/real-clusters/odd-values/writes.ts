@@ -600,9 +600,12 @@ function agentWrites(): Write[] {
     Port: 80,
     Checks: [{ ...check, CheckID: "local-up" }],
   };
+  const registration = ofAgent("service", service, claim);
   return [
     claim,
-    ofAgent("service", service, claim),
+    ofAgent("reclaim", { ...described, Version: "1.0.0", Refused: 2 }, claim),
+    registration,
+    ofAgent("amend", { ID: service.ID, Maintenance: "disk", Checks: service.Checks }, registration),
     nodeCheck,
     changes,
     ofAgent("alive", {}, changes),
