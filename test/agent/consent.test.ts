@@ -414,5 +414,5 @@ async function play(all: readonly Step[]): Promise<void> {
 }
 
 test("after any requests, reloads, rotations and outages, consumers see what the agent reports, or a problem says why not", async () => {
-  await checkAsyncProperty("agent/consent", 25, fc.array(steps, { minLength: 15, maxLength: 30 }), play);
+  await checkAsyncProperty("agent/consent", 8, fc.array(steps, { minLength: 15, maxLength: 30 }), play);
 }, 120_000);

@@ -304,6 +304,22 @@ test("a request cannot add a script, or more than the limits allow", async () =>
   expect(snapshot().checks).toEqual([]);
 });
 
+test("the space of replaced and removed definitions is free again", async () => {
+  const tags = Array.from({ length: 50 }, (_, i) => String(i).padEnd(200, "x"));
+  const large = (Name: string) => ({ Name, Check: { TTL: "1h", Notes: "x".repeat(1_000) }, Tags: tags });
+  const inFile = (n: number) => Array.from({ length: 76 }, (_, i) => large(`f${n}-${i}`));
+  const { put } = await start(
+    Object.fromEntries([0, 1, 2, 3, 4, 5, 6, 7].map((n) => [`${n}.json`, { services: inFile(n) }])),
+  );
+  let fitting = 100;
+  while ((await put("service/register", "admin", large(`s${fitting}`))) === 200) fitting += 1;
+  expect(fitting).toBeGreaterThan(101);
+  expect(await put("service/register", "admin", large("s101"))).toBe(200);
+  expect(await put("service/register", "admin", large("t100"))).toBe(413);
+  await put("service/deregister/s100");
+  expect(await put("service/register", "admin", large("t100"))).toBe(200);
+});
+
 test("a read with the hash of a service waits for a change", async () => {
   const { put, ask, clock } = await start({ "a.json": probed() });
   const { headers } = await ask("GET", "service/db");

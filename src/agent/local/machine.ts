@@ -264,7 +264,8 @@ export class Machine {
   #durable(write: (call: Call) => void | Promise<void>): Handler {
     return async (call) => {
       await write(call);
-      await this.#file?.save();
+      // Every change has begun a save.
+      await this.#file?.saved;
       return done;
     };
   }

@@ -134,6 +134,11 @@ export class StateFile {
     return this.#last;
   }
 
+  /** Resolves when the last `save` does. */
+  get saved(): Promise<void> {
+    return this.#last;
+  }
+
   async #write(content: string): Promise<void> {
     if (content === this.#written) return utimes(this.#path, new Date(), new Date());
     const next = `${this.#path}.new`;

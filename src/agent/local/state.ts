@@ -28,6 +28,8 @@ export class LocalState implements LocalView, CheckOwner {
   readonly #log: Logger;
   #maintenance: Maintenance | null = null;
   #agentToken = "";
+  /** The length of all definitions as JSON. */
+  #chars = 0;
 
   constructor(runner: Runner, log: Logger) {
     this.#runner = runner;
@@ -204,14 +206,10 @@ export class LocalState implements LocalView, CheckOwner {
       throw new RollcallError("invalid_argument", `A node has at most ${machineLimits.checksOfNode} checks.`);
     const [oldChecks, oldBody] = [this.checksOf(serviceId), body && this.#services.get(body.ID)?.body];
     const added = charsOf([...checks, body]) - charsOf([...oldChecks.map(({ defined }) => defined), oldBody]);
-    const present = [
-      ...[...this.#checks.values()].map(({ defined }) => defined),
-      ...[...this.#services.values()].map((one) => one.body),
-    ];
     if (
       this.#services.size + Number(body !== undefined && oldBody === undefined) > machineLimits.services ||
       this.#checks.size - oldChecks.length + checks.length > machineLimits.checks ||
-      charsOf(present) + added > machineLimits.chars
+      this.#chars + added > machineLimits.chars
     )
       throw new RollcallError(
         "too_large",
@@ -220,12 +218,14 @@ export class LocalState implements LocalView, CheckOwner {
   }
 
   #putService({ body, token }: Pick<Service, "body" | "token">, source: Source): void {
+    this.#chars += charsOf([body]) - charsOf([this.#services.get(body.ID)?.body]);
     this.#services.set(body.ID, { body, token, source, maintenance: this.maintenanceOf(body.ID) });
   }
 
   #putCheck(defined: DefinedCheck, source: Source): void {
     const { ID, ServiceID } = defined.fields;
     const continued = this.#continuedBy(defined);
+    this.#chars += charsOf([defined]) - charsOf([continued?.defined]);
     if (continued !== undefined) return continued.redefine(defined, source);
     const replaced = this.#checks.get(ID);
     if (replaced !== undefined) this.#dropCheck(replaced);
@@ -260,11 +260,13 @@ export class LocalState implements LocalView, CheckOwner {
 
   #dropService(id: string): void {
     for (const check of this.checksOf(id)) this.#dropCheck(check);
+    this.#chars -= charsOf([this.#services.get(id)?.body]);
     this.#services.delete(id);
   }
 
   #dropCheck(check: Check): void {
     check.stop();
+    this.#chars -= charsOf([check.defined]);
     this.#checks.delete(check.id);
     const siblings = this.#checksByService.get(check.serviceId);
     if (siblings?.delete(check) && siblings.size === 0) this.#checksByService.delete(check.serviceId);
