@@ -233,6 +233,25 @@ groups:
           summary: "A stored token expires soon, or has expired."
           action: "See which: rollcall tokens list"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/token_expires"
+      - alert: RollcallCredentialEnds
+        # The first metric has names, and needs a token that may read the cluster.
+        expr: >-
+          max by (job, token, reason, address) (rollcall_ending_credential_in_use{job="rollcall"})
+          or on (job) max by (job) (rollcall_problems{job="rollcall", code="credential_ends"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "A client still uses a secret or certificate that is about to end{{ if $labels.token }}: the token {{ $labels.token }} at {{ $labels.address }}{{ end }}."
+          action: "See all such clients: rollcall doctor. Give them the new secret or certificate."
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/credential_ends"
+      - alert: RollcallPeerSecretEnds
+        expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="peer_secret_ends"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.about }} has not shown the new peer secret yet."
+          action: Make the new secret the first line of its --peer-secret-file.
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/peer_secret_ends"
       - alert: RollcallDiskSlow
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="disk_slow"}) > 0
         for: 5m
@@ -246,7 +265,7 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "A certificate of {{ $labels.about }} expires soon, or has expired."
+          summary: "A certificate of {{ $labels.about }} expires soon, has expired, or comes from the previous CA."
           action: "See which, and when: rollcall doctor. Put a new one in its place. The member reads it without a restart."
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/certificate_expires"
       - alert: RollcallBackupOverdue

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { endingReasons } from "../base/lib/ending-reasons.ts";
 import { accessRights } from "../base/lib/access-token.ts";
 import { auditActions } from "../base/lib/audit.ts";
 import { errorCodes } from "../base/lib/errors.ts";
@@ -704,6 +705,27 @@ export const clientList = z
     withoutTls: openAccess
       .optional()
       .describe("The clients without TLS at ports that take both, while there is such a port."),
+    endingCredentials: z
+      .strictObject({
+        inUse: z.array(
+          z.strictObject({
+            token: z.string().describe("The name of the token."),
+            reason: z.enum(endingReasons),
+            endsAt: z.iso.datetime().nullable().describe("Null if it works until an operator removes it."),
+            addresses: z.array(z.string()).describe("The clients that use it."),
+          }),
+        ),
+        completeInMs: z
+          .int()
+          .nullable()
+          .describe(
+            "Until then a client that is rarely heard may be missing. Null if a member has not reported.",
+          ),
+      })
+      .optional()
+      .describe(
+        "The secrets and client certificates that are about to end, while one is in use or being replaced.",
+      ),
   })
   .meta({ id: "ClientList" });
 

@@ -52,7 +52,9 @@ export function makeCertificates(folder: string, members: readonly CertifiedMemb
   const certify = (name: string, extensions: readonly string[]): void => {
     newKey(name);
     request(name, "-out", file("request"));
-    writeFileSync(file("extensions"), ["basicConstraints = CA:FALSE", ...extensions].join("\n"));
+    // While a CA is replaced, both have the same name, and only the key identifier tells them apart.
+    const common = ["basicConstraints = CA:FALSE", "authorityKeyIdentifier = keyid"];
+    writeFileSync(file("extensions"), [...common, ...extensions].join("\n"));
     const serial = `0x${randomBytes(16).toString("hex")}`;
     const ca = ["-CA", file("ca.crt"), "-CAkey", file("ca.key"), "-set_serial", serial];
     const output = ["-days", days.certificate, "-extfile", file("extensions"), "-out", file(`${name}.crt`)];

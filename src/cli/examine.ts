@@ -16,7 +16,12 @@ import type { Connection } from "./http.ts";
 import { instancesOf, namespaceNames, servicesIn, allQuotas } from "./registry.ts";
 import { survey } from "./survey.ts";
 import { allTokens } from "./stored-tokens.ts";
-import { problemsOfQuota, problemsOfToken } from "../api/diagnosis/teams.ts";
+import {
+  problemOfCredential,
+  problemsOfQuota,
+  problemsOfToken,
+  unsureCredentialsInWords,
+} from "../api/diagnosis/teams.ts";
 
 /** A member that takes longer to respond is reported as a problem, milliseconds. */
 const responseMs = 800;
@@ -103,14 +108,16 @@ export function ownRights(api: Api): Promise<Json<"caller"> | null> {
   return ifOffered(api.get<Json<"caller">>("/v1/whoami"));
 }
 
-/** Who still comes without a token or without TLS. Both may be intended, so they are no problems. */
+/** Who still uses a credential that is about to end, and who comes without a token or without TLS, which may be intended. */
 export async function examineAccess(api: Api, caller: Json<"caller"> | null) {
   const maySee = caller?.grants?.read?.includes("cluster") === true;
   const list = maySee ? await ifOffered(api.get<ClientList>("/v1/clients?limit=1")) : null;
-  return protections.flatMap((without) => {
+  const openAccess = protections.flatMap((without) => {
     const words = list === null ? null : openAccessInWords(list, without, Date.now());
     return words === null ? [] : [{ without, ...words }];
   });
+  const problems = list?.endingCredentials?.inUse.map((one) => problemOfCredential(one, Date.now())) ?? [];
+  return { openAccess, problems, unsure: list === null ? "" : unsureCredentialsInWords(list) };
 }
 
 /** Quotas that fill up, and tokens that expire. */

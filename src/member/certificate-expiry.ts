@@ -1,18 +1,25 @@
 /** Warns in time before a certificate of this member expires: in the log, in `/metrics`, and in its checks. */
 
-import { X509Certificate } from "node:crypto";
 import type { ReadinessCheck } from "../api/types.ts";
 import type { Config } from "../base/config/options.ts";
-import { certificateChecks, expiresSoon, type CertificateFacts } from "../api/diagnosis/member.ts";
+import {
+  certificateChecks,
+  expiresSoon,
+  previousCaCheck,
+  type CertificateFacts,
+} from "../api/diagnosis/member.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { Credentials } from "./credentials.ts";
+import { certificatesIn, previousCasIn } from "./pem.ts";
 
 export class CertificateExpiry {
   readonly #config: Config & { readonly id: string };
   readonly #logger: Logger;
   readonly #metrics: Metrics;
   #files: readonly CertificateFacts[] = [];
+  /** The files whose certificate comes from a CA that is being replaced. */
+  #ofPreviousCa: readonly string[] = [];
 
   constructor(config: Config & { readonly id: string }, logger: Logger, metrics: Metrics) {
     this.#config = config;
@@ -24,15 +31,21 @@ export class CertificateExpiry {
   update({ tls, peerTls }: Credentials, nowMs = Date.now()): void {
     const { tlsCertFile, tlsCaFile, peerTlsCertFile, peerTlsCaFile } = this.#config;
     const files = [
-      ...certificatesIn(tlsCertFile, tls?.cert).slice(0, 1),
-      ...certificatesIn(peerTlsCertFile, peerTls?.cert).slice(0, 1),
+      ...factsOf(tlsCertFile, tls?.cert).slice(0, 1),
+      ...factsOf(peerTlsCertFile, peerTls?.cert).slice(0, 1),
       // While a CA is replaced, the file has the old one and the new one.
-      ...certificatesIn(tlsCaFile, tls?.ca).slice(-1),
-      ...certificatesIn(peerTlsCaFile, peerTls?.ca).slice(-1),
+      ...factsOf(tlsCaFile, tls?.ca).slice(-1),
+      ...factsOf(peerTlsCaFile, peerTls?.ca).slice(-1),
     ];
     // The two ports often share their files.
     this.#files = [...new Map(files.map((certificate) => [certificate.file, certificate])).values()];
     for (const { file, expiresAtMs } of this.#files) this.#metrics.certificateExpires(file, expiresAtMs);
+    const previous = [...previousCasIn(tls?.ca), ...previousCasIn(peerTls?.ca)];
+    const lagging = (file: string | null, pem: string | undefined): readonly string[] =>
+      certificatesIn(pem).some((one) => previous.some((ca) => one.verify(ca.publicKey))) ? [file!] : [];
+    this.#ofPreviousCa = [
+      ...new Set([...lagging(tlsCertFile, tls?.cert), ...lagging(peerTlsCertFile, peerTls?.cert)]),
+    ];
     this.log(nowMs);
   }
 
@@ -46,29 +59,22 @@ export class CertificateExpiry {
   }
 
   checks(nowMs = Date.now()): readonly ReadinessCheck[] {
-    return certificateChecks(this.#config.id, this.#files, nowMs);
+    const { id } = this.#config;
+    return [
+      ...certificateChecks(id, this.#files, nowMs),
+      ...this.#ofPreviousCa.map((file) => previousCaCheck(id, file)),
+    ];
   }
 }
 
 /** The first to expire comes first. */
-function certificatesIn(file: string | null, pem: string | null | undefined): readonly CertificateFacts[] {
+function factsOf(file: string | null, pem: string | null | undefined): readonly CertificateFacts[] {
   if (file === null) return [];
-  const blocks = pem?.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  return blocks
-    .flatMap((block) => parsed(block) ?? [])
+  return certificatesIn(pem)
     .map(({ validFromDate, validToDate }) => ({
       file,
       validFromMs: validFromDate.getTime(),
       expiresAtMs: validToDate.getTime(),
     }))
     .toSorted((left, right) => left.expiresAtMs - right.expiresAtMs);
-}
-
-/** Null for a block that TLS skips too. */
-function parsed(block: string): X509Certificate | null {
-  try {
-    return new X509Certificate(block);
-  } catch {
-    return null;
-  }
 }

@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { advertisedUrls, knownHostNames, type Urls } from "../base/config/addresses.ts";
 import { options, type Config } from "../base/config/options.ts";
-import { readJoinToken, readPeerSecret } from "../base/config/read-file.ts";
+import { readJoinToken, readPeerSecrets } from "../base/config/read-file.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
 import { tlsModeOf, protocolsWithOptionalTls } from "../base/config/tls-modes.ts";
 import { ownVersion } from "../base/config/package.ts";
@@ -35,6 +35,9 @@ import { openMemberStorage, type OpenedStorage } from "../cluster/storage/open-m
 import { StorageRefusal } from "../cluster/storage/refusal.ts";
 import { keptInWords, markWrongState } from "../cluster/storage/wrong-state.ts";
 import { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
+import type { PeerSecrets } from "../base/lib/peer-secrets.ts";
+import { PeerSecret, peerSecretEveryMs } from "./peer-secret.ts";
+import { previousCasIn } from "./pem.ts";
 import { CertificateExpiry } from "./certificate-expiry.ts";
 import { CredentialFiles, readCredentials, type Credentials } from "./credentials.ts";
 import { connectionsWithin, filesNeeded, openFilesMax } from "./open-files.ts";
@@ -81,6 +84,7 @@ export class Member {
   readonly #http: HttpServer;
   readonly #end = Promise.withResolvers<void>();
   readonly #stopLagReports: () => void;
+  readonly #peerSecret: PeerSecret | null;
   readonly #credentialFiles: CredentialFiles;
   readonly #stopCredentialChecks: () => void;
   readonly #stopCertificateWarnings: () => void;
@@ -104,18 +108,18 @@ export class Member {
   static async create(config: Config, logger: Logger): Promise<Member> {
     const { id } = config;
     if (id === null) throw new StartError("--id is missing.");
-    const secret = config.peerSecretFile === null ? null : readPeerSecret(config.peerSecretFile);
+    const secrets = config.peerSecretFile === null ? null : readPeerSecrets(config.peerSecretFile);
     const credentials = readCredentials(config, logger);
     const routes = [...nativeRoutes, ...storeEndpoints, ...(await gatewayRoutes(config))];
     const storage = await openStorage({ ...config, id });
-    return new Member({ ...config, id }, logger, storage, { secret, ...credentials }, routes);
+    return new Member({ ...config, id }, logger, storage, { secrets, ...credentials }, routes);
   }
 
   private constructor(
     config: MemberConfig,
     logger: Logger,
     storage: OpenedStorage,
-    access: Credentials & { readonly secret: string | null },
+    access: Credentials & { readonly secrets: PeerSecrets | null },
     routes: readonly Route[],
   ) {
     this.#config = config;
@@ -141,12 +145,14 @@ export class Member {
       clusterId: storage.identity.clusterId,
       listen: config.peerListen,
       peers: config.members,
-      secret: access.secret,
+      secret: access.secrets?.current ?? null,
       limits: { connectionsMax: limits.peers },
       tls: access.peerTls,
       tlsMode: config.peerTlsMode,
       logger: logger.child({ component: "transport" }),
     });
+    this.#peerSecret =
+      access.secrets && new PeerSecret(config.peerSecretFile!, access.secrets, this.#network, logger);
     const certificates = new CertificateExpiry(config, logger, this.#metrics);
     certificates.update(access);
     this.#stopCertificateWarnings = every(certificateWarningMs, () => certificates.log());
@@ -159,7 +165,9 @@ export class Member {
       hasRenewalRounds: config.renewalWindowMs > 0,
       tlsOptional: protocolsWithOptionalTls(config),
       processChecks: () =>
-        [this.#rejoining, certificates, cpu, this.#backups, wiped].flatMap((part) => part?.checks() ?? []),
+        [this.#rejoining, certificates, cpu, this.#backups, wiped, this.#peerSecret].flatMap(
+          (part) => part?.checks() ?? [],
+        ),
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
       watchLimits: { streamsMax: limits.watches, namesBytesMax: oldHeapLimitBytes() / 4 },
       presenceLimits: { sessionsMax: limits.presences },
@@ -191,6 +199,15 @@ export class Member {
     this.#core.every("search for wiped members", wipedPeersEveryMs, () =>
       wiped.ask(this.#replica?.status.membership.members ?? []),
     );
+    this.#core.every("proofs of the peer secret", peerSecretEveryMs, () =>
+      this.#peerSecret?.ask(
+        this.#replica?.status.membership.members.filter(({ id }) => id !== config.id) ?? [],
+      ),
+    );
+    const notePreviousCas = ({ tls }: Credentials): void => {
+      this.#core.endingCredentials.previousCas = previousCasIn(tls?.ca).map((ca) => ca.fingerprint256);
+    };
+    notePreviousCas(access);
     const holdLog = new HoldLog(logger);
     this.#core.every("log of holds", holdLogEveryMs, ({ core, member }) => {
       // A member that replays its log would report the past as news.
@@ -199,12 +216,13 @@ export class Member {
     this.#credentialFiles = new CredentialFiles(config, logger, (changed) => {
       const { tokens, issuers, tls, peerTls } = changed;
       certificates.update(changed);
+      notePreviousCas(changed);
       this.#core.setTokens(tokens);
       this.#core.shared(LoginExchange).setIssuers(issuers);
       if (tls !== null) this.#http.setTls(tls);
       if (peerTls !== null) this.#network.setTls(peerTls);
     });
-    this.#stopCredentialChecks = every(credentialsCheckMs, () => void this.#credentialFiles.check());
+    this.#stopCredentialChecks = every(credentialsCheckMs, () => void this.reloadCredentials());
     this.#stopLagReports = eventLoop.onLag(0, ({ lagMs, workMs, elapsedMs }) => {
       cpu.probed({ lagMs, elapsedMs });
       this.#metrics.loopLag.record(lagMs);
@@ -256,9 +274,9 @@ export class Member {
     }
   }
 
-  /** Takes over changed certificates and tokens now. Only connections of removed tokens end. */
-  reloadCredentials(): Promise<void> {
-    return this.#credentialFiles.check();
+  /** Takes over changed certificates, tokens and peer secrets now. Only connections of removed tokens end. */
+  async reloadCredentials(): Promise<void> {
+    await Promise.all([this.#credentialFiles.check(), this.#peerSecret?.reload()]);
   }
 
   /**

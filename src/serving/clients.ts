@@ -1,14 +1,21 @@
 /**
- * The clients of this member, and the services that they read. They are kept in memory only, so a restart forgets them.
+ * The clients of this member, the services that they read, and the credentials that they show. They are kept in memory only, so a restart forgets them.
  */
 
 import { AgedMap } from "../base/lib/aged-map.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { joinNames, serviceNameChars } from "../base/lib/names.ts";
-import type { ClientsQuery, SeenClient, SeenPoller, ClientsReport } from "../cluster/replica/ports.ts";
+import type {
+  ClientsQuery,
+  CredentialUse,
+  SeenClient,
+  SeenPoller,
+  ClientsReport,
+} from "../cluster/replica/ports.ts";
+import type { Identity } from "./identity.ts";
 import { pollTimes } from "./polling.ts";
 import type { IncomingRequest } from "./request.ts";
-import { serviceResource, type Rights } from "./rights.ts";
+import { Rights, serviceResource } from "./rights.ts";
 
 /** A `Caller`, or what a protocol without tokens knows of its client. */
 export interface Requester {
@@ -16,6 +23,7 @@ export interface Requester {
   /** The name of the token. */
   readonly name: string | null;
   readonly rights: Rights;
+  readonly identity?: Identity;
 }
 
 /** A service, or all services whose names begin with a prefix. */
@@ -29,9 +37,11 @@ export const clientLimits = {
   bytes: 32 * 1024 * 1024,
   /** A client that reads more counts as a consumer of its whole namespace. */
   servicesPerClient: 1_000,
+  /** Beyond it, the secret or certificate that has been unused for longest is forgotten. */
+  credentialsPerClient: 8,
 } as const;
 
-const overheadBytes = { client: 500, use: 170, poll: 100 } as const;
+const overheadBytes = { client: 500, use: 170, poll: 100, showing: 250, certificate: 250 } as const;
 
 /** Reordering the clients at each request would cost more than recording it. */
 const reorderEveryMs = 10_000;
@@ -69,6 +79,12 @@ interface Use extends Activity {
   byTool: Poll | null;
 }
 
+/** The uses of one secret or certificate. All logins of a token count as one. */
+interface Showing extends Activity {
+  identity: Identity;
+  readonly firstAtMs: number;
+}
+
 interface Client extends Activity, Pick<SeenClient, "protocol" | "address" | "token" | "isEncrypted"> {
   readonly key: string;
   orderedAtMs: number;
@@ -76,6 +92,7 @@ interface Client extends Activity, Pick<SeenClient, "protocol" | "address" | "to
   /** Both by `joinNames` of the namespace and the name. */
   services: Map<string, Use> | null;
   prefixes: Map<string, Use> | null;
+  readonly showings: Showing[];
 }
 
 export class Clients {
@@ -93,7 +110,7 @@ export class Clients {
 
   /** The core calls it for every request. */
   requested(requester: Requester): void {
-    this.#clientOf(requester);
+    this.#showingOf(this.#clientOf(requester), requester);
   }
 
   /** A request that needs no token, such as a load balancer's health check. It counts only if TLS will lock it out. */
@@ -104,7 +121,9 @@ export class Clients {
 
   /** A client has a stream or a connection open, on which it may be silent. Returns how to end it. */
   connects(requester: Requester): () => void {
-    return held([this.#clientOf(requester)]);
+    const client = this.#clientOf(requester);
+    const showing = this.#showingOf(client, requester);
+    return held(showing === null ? [client] : [client, showing]);
   }
 
   /** A client discovers a service, or lists the instances of many. It gets the state of `revision`, or a newer one. */
@@ -164,6 +183,43 @@ export class Clients {
     });
   }
 
+  /** The credentials that were used within this time, or that an open connection has shown. */
+  *showings(
+    withinMs: number,
+  ): Generator<Omit<CredentialUse, "token" | "ending"> & Pick<Showing, "identity">> {
+    const nowMs = performance.now();
+    for (const { protocol, address, showings } of this.#clients.values())
+      for (const { identity, atMs, firstAtMs, subscriptions } of showings) {
+        const [idleMs, isConnected] = [nowMs - atMs, subscriptions > 0];
+        if (isConnected || idleMs < withinMs)
+          yield { protocol, address, identity, idleMs, ageMs: nowMs - firstAtMs, isConnected };
+      }
+  }
+
+  /** Null for a client without a token. */
+  #showingOf(client: Client, { identity, name }: Requester): Showing | null {
+    if (identity === undefined || name === null || name === anonymousName) return null;
+    const { showings, atMs } = client;
+    for (const known of showings) {
+      if (!isSameCredential(known.identity, identity)) continue;
+      known.atMs = atMs;
+      // An earlier login may have ended.
+      if (known.identity.token !== identity.token) known.identity = withoutRights(identity);
+      return known;
+    }
+    if (showings.length >= clientLimits.credentialsPerClient) {
+      const usedAtMs = (one: Showing): number => (one.subscriptions > 0 ? atMs : one.atMs);
+      const oldest = showings.reduce((left, right) => (usedAtMs(right) < usedAtMs(left) ? right : left));
+      showings.splice(showings.indexOf(oldest), 1);
+      this.#grow(client, -bytesOf(oldest));
+    }
+    const showing = { identity: withoutRights(identity), atMs, firstAtMs: atMs, subscriptions: 0 };
+    showings.push(showing);
+    this.#grow(client, bytesOf(showing));
+    this.#makeRoom();
+    return showing;
+  }
+
   #pollers({ namespace, service }: NonNullable<ClientsQuery>): readonly SeenPoller[] {
     const nowMs = performance.now();
     const key = joinNames(namespace, service);
@@ -214,7 +270,7 @@ export class Clients {
       return known;
     }
     this.#makeRoom();
-    const empty = { subscriptions: 0, bytes: 0, services: null, prefixes: null };
+    const empty = { subscriptions: 0, bytes: 0, services: null, prefixes: null, showings: [] };
     const client: Client = { key, protocol, address, token, isEncrypted, atMs, orderedAtMs: atMs, ...empty };
     this.#clients.set(key, client);
     this.#grow(client, overheadBytes.client);
@@ -278,6 +334,26 @@ export class Clients {
       this.#completeSinceMs = Math.max(this.#completeSinceMs, seenAtMs);
     }
   }
+}
+
+/** Both have a token of the same name. */
+export function isSameCredential(left: Identity, right: Identity): boolean {
+  if (left.shown !== undefined || right.shown !== undefined)
+    return left.shown?.chain?.[0]?.fingerprint === right.shown?.chain?.[0]?.fingerprint;
+  const [one, other] = [left.token, right.token];
+  if (one === other || one === null || other === null) return one === other;
+  return (
+    (one.login !== undefined && other.login !== undefined) || Buffer.compare(one.sha256, other.sha256) === 0
+  );
+}
+
+/** Rights can be large, and a silent client would keep those of long ago. */
+function withoutRights({ token, shown }: Identity): Identity {
+  return { token, rights: Rights.none, shown };
+}
+
+function bytesOf({ identity }: Showing): number {
+  return overheadBytes.showing + overheadBytes.certificate * (identity.shown?.chain?.length ?? 0);
 }
 
 function notePoll(poll: Poll, atMs: number, revision: number | null): void {

@@ -16,6 +16,7 @@ import type { Register } from "../state/registry/commands.ts";
 import type { IncomingRequest, ServedRequest } from "./request.ts";
 import type { Following, Selection, Sink } from "./follow/selection.ts";
 import type { Clients, Consumed } from "./clients.ts";
+import type { EndingCredentials } from "./ending-credentials.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type {
   ClusterOperations,
@@ -183,6 +184,7 @@ export interface Core {
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
   /** The clients of this member. The caller keeps them up to date. */
   readonly clients: Clients;
+  readonly endingCredentials: EndingCredentials;
   readonly requests: RequestCounts;
   /** False if everybody may do everything. */
   readonly hasTokens: boolean;

@@ -12,6 +12,7 @@ import { RecentPause } from "../cluster/runtime/recent-pause.ts";
 import { clientGone, noOutput, type IncomingRequest, type ServedRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients.ts";
+import { EndingCredentials } from "./ending-credentials.ts";
 import type { Caller, Core, ServingCore } from "./contract.ts";
 import {
   defaultPresenceLimits,
@@ -66,6 +67,7 @@ export class MemberCore implements ServingCore {
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
   readonly overload: Overload;
   readonly clients: Clients;
+  readonly endingCredentials: EndingCredentials;
   readonly requests = new RequestCounts();
   readonly #tokens = new Tokens(() => this.#running?.member ?? null);
   readonly #pause = new RecentPause();
@@ -93,6 +95,7 @@ export class MemberCore implements ServingCore {
     };
     this.overload = new Overload(options, () => this.#running?.member.writeWaitMs() ?? 0, this.random);
     this.clients = new Clients(options.tlsOptional ?? []);
+    this.endingCredentials = new EndingCredentials(this.clients, this.#tokens);
     this.#tokens.set(options.tokens ?? null);
     this.#processChecks = options.processChecks ?? (() => []);
     this.#host = {

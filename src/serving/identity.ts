@@ -9,8 +9,18 @@ export interface Credentials {
   readonly token: string | null;
   /** The common name of a client certificate from the CA in --tls-ca-file. It stands for the token with this name. */
   readonly certificateName: string | null;
+  /** That certificate, and the CAs above it. */
+  readonly chain?: readonly Certificate[];
   /** Set if a browser sent the request. `unknownHost`: to a name that a foreign web page may have pointed here. */
   readonly browser?: "knownHost" | "unknownHost" | undefined;
+}
+
+export interface Certificate {
+  /** SHA-256, as Node prints it. */
+  readonly fingerprint: string;
+  /** Milliseconds since 1970. */
+  readonly validFromMs: number;
+  readonly expiresAtMs: number;
 }
 
 export interface Identity {

@@ -36,7 +36,10 @@ export class RunningMember {
       if (events.length === 0) queueMicrotask(() => this.#reviewTokens());
     });
     member.setWatchProgress((revision, budgetMs, done) => whenSent(this, { revision, budgetMs }, done));
-    member.setLocalClients((query) => core.clients.report(query, core.hasTokens));
+    member.setLocalClients((query) => ({
+      ...core.clients.report(query, core.hasTokens),
+      ...(query === null && { credentials: core.endingCredentials.report() }),
+    }));
     member.setLocalListeners((query) => core.shared(ConfigurationListeners).report(query));
     const startedAtMs = performance.now();
     member.setServingReport(() => ({

@@ -9,6 +9,7 @@ import { anonymousName } from "../base/lib/anonymous.ts";
 import { Bag, type InBag } from "../base/lib/bag.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
+import { isSameCredential } from "./clients.ts";
 import type { Caller, Move, Subscription, SubscriptionEnd, SubscriptionOptions } from "./contract.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type { TrackedStream } from "./propagation.ts";
@@ -91,7 +92,9 @@ class OpenSubscription implements Subscription, InBag {
     if (others.length >= identitiesMax)
       throw new RollcallError("too_large", `One connection can use ${identitiesMax} tokens.`);
     if (this.holder === null && caller.name !== null) this.#countFor(holderOf(caller));
-    const leave = earlier?.leave ?? caller.core.clients.connects(caller);
+    const isSame = earlier !== undefined && isSameCredential(earlier.identity, caller.identity);
+    if (!isSame) earlier?.leave();
+    const leave = isSame ? earlier.leave : caller.core.clients.connects(caller);
     this.#bound = [...others, { identity: caller.identity, leave }];
   }
 

@@ -181,6 +181,26 @@ export class Tokens {
     return this.exists(lasting) ? [name] : [name, lasting];
   }
 
+  /** The stored token whose secret, login or name this is. Null for a token of the file. */
+  storedBehind(token: AccessToken): Token | null {
+    return this.#byDigest.has(digestOf(token)) ? null : (this.#storedTokens?.named(token.name) ?? null);
+  }
+
+  /** The names of the tokens whose previous secret still works. */
+  inOverlap(): ReadonlySet<string> {
+    const inFile = this.inFile.map(({ name }) => name).filter((name) => this.isPrevious(name));
+    const stored = [...(this.#storedTokens?.all() ?? [])].filter(
+      ({ previous }) => previous !== null && !hasExpired(previous, Date.now()),
+    );
+    return new Set([...inFile.map((name) => this.namesOf(name)[0]), ...stored.map(({ name }) => name)]);
+  }
+
+  /** Whether this is the NAME-old of a token NAME. */
+  isPrevious(name: string): boolean {
+    const [lasting] = this.namesOf(name);
+    return lasting !== name && this.exists(lasting);
+  }
+
   #isStored(name: string): boolean {
     return (this.#storedTokens?.named(name) ?? null) !== null;
   }

@@ -84,6 +84,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     Quotas: count(administration.quotas),
     "Record of clients, on each member": size(clientLimits.bytes),
     "Services recorded by name for one client": count(clientLimits.servicesPerClient),
+    "Secrets and certificates recorded for one client": count(clientLimits.credentialsPerClient),
   },
   "Requests to the HTTP API": {
     Body: size(bodySizes.bytesMax),

@@ -377,7 +377,9 @@ const adviceOn: Partial<Record<Code, string>> = {
   watches_low: `Look for a program that opens watches and never closes them: ${rollcall} clients. Or raise --watches-max.`,
   backup_overdue:
     "Check that its --backup-dir is writable and has free space. A member without a leader writes no backups. It retries by itself.",
-  certificate_expires: `${newCertificate} Once it has expired, clients and other members refuse the connection.`,
+  peer_secret_ends:
+    "Make the new secret the first line of its --peer-secret-file. Until then, keep the line previous= at the other members.",
+  certificate_expires: `${newCertificate} Once it has expired or its CA is removed, clients and other members refuse the connection.`,
 };
 
 function sentence(text: string): string {

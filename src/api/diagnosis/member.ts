@@ -222,3 +222,14 @@ export function certificateChecks(
       return { name: "certificate", ok: true, detail, code: "certificate_expires", member: id };
     });
 }
+
+export function previousCaCheck(id: string, file: string): ReadinessCheck {
+  const detail = `the certificate ${file} of ${id} comes from the previous CA`;
+  return { name: "certificate", ok: true, detail, code: "certificate_expires", member: id };
+}
+
+/** What a member with the new peer secret says about another one. */
+export function previousSecretCheck(id: string): ReadinessCheck {
+  const detail = `the member ${id} has not shown the new peer secret yet`;
+  return { name: "peer_secret", ok: true, detail, code: "peer_secret_ends", member: id };
+}

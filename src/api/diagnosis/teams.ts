@@ -1,6 +1,6 @@
-/** What will stop one team: a quota that fills up, or a token that expires. */
+/** What will stop one team: a quota that fills up, or a credential that ends. */
 
-import type { QuotaJson } from "../types.ts";
+import type { ClientList, EndingCredential, QuotaJson } from "../types.ts";
 import { bytesInWords, counted, timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { levelOf } from "./capacity.ts";
@@ -36,17 +36,26 @@ export function problemsOfQuota(quota: QuotaJson): readonly Verdict[] {
   return [verdict(level === "full" ? "quota_full" : "quota_low", { problem, advice })];
 }
 
-/** Tokens with a shorter life are for one job, and are meant to expire. */
+/** Tokens and client certificates with a shorter life are meant to expire. */
 const watchedLifetimeMs = 7 * 86_400_000;
 
-/** `expiresAtMs`: milliseconds since 1970; null for never. */
+interface Lifetime {
+  /** Milliseconds since 1970; null for never. */
+  readonly expiresAtMs: number | null;
+  readonly lifetimeMs: number | null;
+}
+
+export function isAboutToExpire({ expiresAtMs, lifetimeMs }: Lifetime, nowMs: number): boolean {
+  if (expiresAtMs === null || lifetimeMs === null || lifetimeMs < watchedLifetimeMs) return false;
+  return expiresSoon({ validFromMs: expiresAtMs - lifetimeMs, expiresAtMs }, nowMs);
+}
+
 export function problemsOfToken(
-  token: { readonly name: string; readonly expiresAtMs: number | null; readonly lifetimeMs: number | null },
+  token: Lifetime & { readonly name: string },
   nowMs: number,
 ): readonly Verdict[] {
-  const { name, expiresAtMs, lifetimeMs } = token;
-  if (expiresAtMs === null || lifetimeMs === null || lifetimeMs < watchedLifetimeMs) return [];
-  if (!expiresSoon({ validFromMs: expiresAtMs - lifetimeMs, expiresAtMs }, nowMs)) return [];
+  const { name, expiresAtMs } = token;
+  if (expiresAtMs === null || !isAboutToExpire(token, nowMs)) return [];
   const when =
     expiresAtMs > nowMs
       ? `expires in ${timeInWords(expiresAtMs - nowMs)}`
@@ -57,4 +66,45 @@ export function problemsOfToken(
       advice: `Give its programs a new secret: ${rollcall} tokens rotate ${name}. If it is no longer needed: ${rollcall} tokens remove ${name}`,
     }),
   ];
+}
+
+/** A client counts for this long after it has shown a credential. An agent shows each token every five minutes. */
+export const showingWindowMs = 10 * 60_000;
+
+const addressesNamedMax = 10;
+
+export function problemOfCredential(
+  { token, reason, endsAt, addresses }: EndingCredential,
+  nowMs: number,
+): Verdict {
+  const newSecret = "Give these programs the new secret, and reload or restart them.";
+  const newCertificate = "Give these programs a new certificate, and let them connect again.";
+  const [what, advice] = {
+    previous_secret: [`The previous secret of the token ${token}`, newSecret],
+    token_expires: [
+      `The token ${token}`,
+      `Make a new secret: ${rollcall} tokens rotate ${token}. ${newSecret}`,
+    ],
+    certificate_expires: [`A client certificate of the token ${token}`, newCertificate],
+    previous_ca: [`A client certificate of the token ${token} from the previous CA`, newCertificate],
+  }[reason];
+  const leftMs = endsAt === null ? null : Date.parse(endsAt) - nowMs;
+  const when = leftMs === null ? "" : leftMs > 0 ? ` ends in ${timeInWords(leftMs)}, and` : " has ended, and";
+  const more = addresses.length - addressesNamedMax;
+  const named = addresses.slice(0, addressesNamedMax).join(", ") + (more > 0 ? `, and ${more} more` : "");
+  return verdict("credential_ends", {
+    problem: `${what}${when} is still used at ${named}.`,
+    advice: advice + (more > 0 ? ` To list all addresses: ${rollcall} clients -o json` : ""),
+  });
+}
+
+/** A note for the time in which a client with an old credential may be missing. Empty if none can be. */
+export function unsureCredentialsInWords({ endingCredentials }: ClientList): string {
+  const { completeInMs = 0 } = endingCredentials ?? {};
+  if (completeInMs === 0) return "";
+  const when =
+    completeInMs === null
+      ? "when all members respond and run this release"
+      : `in ${timeInWords(completeInMs)}`;
+  return `A program that is rarely heard may still have an old secret or certificate.\nBefore you end the old one, ask again ${when}.`;
 }

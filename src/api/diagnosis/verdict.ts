@@ -45,11 +45,13 @@ export const codes = {
   member_not_reached: "info",
   member_not_trusted: "warning",
   certificate_expires: "warning",
+  peer_secret_ends: "warning",
   backup_overdue: "warning",
   // a team
   quota_full: "warning",
   quota_low: "warning",
   token_expires: "warning",
+  credential_ends: "warning",
   // a service
   service_empty: "critical",
   service_not_up: "critical",

@@ -52,7 +52,7 @@ export const options = {
     "The client URL of any member of a running cluster. This member, with an empty data folder, asks to be added as a learner. Give --members or --join, not both.",
   ),
   peerSecretFile: optionalPath(
-    "A file whose first line is a secret that all members share. Members prove to each other that they know it. Without it, anyone who can reach the peer port is trusted.",
+    "A file whose first line is a secret that all members share. Members prove to each other that they know it. During a rotation, a further line next=SECRET or previous=SECRET is accepted too. Without it, anyone who can reach the peer port is trusted.",
   ),
   authTokensFile: optionalPath(
     'A JSON file with the tokens that clients must send, as `rollcall tokens add --file` writes it: {"tokens": [{"name": "shop", "sha256": "...", "grants": {"read": ["services"], "write": ["services:shop-"]}}]}. The file has the SHA-256 of each token, never the token itself. Use the same file on every member. Without it, anyone who can reach --listen may do everything.',

@@ -3,6 +3,7 @@
 import { createSecureContext } from "node:tls";
 import type { AccessToken } from "../lib/access-token.ts";
 import type { IssuerSettings } from "../lib/issuer.ts";
+import type { PeerSecrets } from "../lib/peer-secrets.ts";
 import type { TlsCredentials } from "../lib/tls-credentials.ts";
 import { ConfigError } from "./start-error.ts";
 import { readIssuers } from "./read-issuers.ts";
@@ -16,20 +17,31 @@ export function readConfigFile(path: string): { readonly path: string; readonly 
   return { path, text: readFileText(`The config file ${path}`, path, ofMember) };
 }
 
-/** The first line of the file, trimmed; at least 16 characters. */
-export function readPeerSecret(path: string): string {
+export function readPeerSecrets(path: string): PeerSecrets {
   // It may be random bytes. Always as UTF-8, because members of the first release read it so, and all must agree.
-  const text = readFileBytes(`The peer secret file ${path}`, path).toString();
-  return longEnough(text.split("\n", 1)[0]!.trim(), `peer secret file ${path}`);
+  return peerSecretsIn(readFileBytes(`The peer secret file ${path}`, path).toString(), path);
+}
+
+/** The first line is the secret. A further line counts only as `next=SECRET` or `previous=SECRET`, so a comment is no secret. */
+export function peerSecretsIn(text: string, path: string): PeerSecrets {
+  const file = `peer secret file ${path}`;
+  const [first = "", ...lines] = text.split("\n").map((line) => line.trim());
+  const after = (label: string): string | null => {
+    const line = lines.find((one) => one.startsWith(label));
+    return line === undefined
+      ? null
+      : longEnough(line.slice(label.length).trim(), file, `secret after ${label} in`);
+  };
+  return { current: longEnough(first, file), next: after("next="), previous: after("previous=") };
 }
 
 export function readJoinToken(path: string): string {
   return longEnough(readFirstLine(`The token file ${path}`, path), `token file ${path}`);
 }
 
-function longEnough(secret: string, file: string): string {
+function longEnough(secret: string, file: string, place = "first line of"): string {
   if (secret.length >= 16) return secret;
-  throw new ConfigError([`The first line of the ${file} must have at least 16 characters.`]);
+  throw new ConfigError([`The ${place} the ${file} must have at least 16 characters.`]);
 }
 
 export interface TokenFile {

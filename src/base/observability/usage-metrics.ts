@@ -1,7 +1,7 @@
-/** The metrics of the largest users and of quotas. Their labels have names, so only some tokens get them. */
+/** The metrics of the largest users, of quotas and of ending credentials. Their labels have names, so only some tokens get them. */
 
 import { Gauge, Registry } from "@prometheus-io/client";
-import type { QuotaJson } from "../../api/types.ts";
+import type { EndingCredential, QuotaJson } from "../../api/types.ts";
 import { shareOfQuota } from "../../api/diagnosis/teams.ts";
 
 interface User {
@@ -10,11 +10,13 @@ interface User {
 }
 
 const quotasMax = 500;
+const ending = { credentialsMax: 50, addressesMax: 10 } as const;
 
 export function renderUsage(
   member: string,
   largest: Readonly<Record<QuotaJson["scope"], readonly User[]>>,
   quotas: readonly QuotaJson[],
+  credentials: readonly EndingCredential[],
 ): Promise<string> {
   const registry = new Registry();
   registry.setDefaultLabels({ member });
@@ -27,5 +29,13 @@ export function renderUsage(
   const shares = quotas.map((quota) => ({ quota, share: shareOfQuota(quota) }));
   for (const { quota, share } of shares.sort((left, right) => right.share - left.share).slice(0, quotasMax))
     used.set({ scope: quota.scope, name: quota.name }, share);
+  const inUse = new Gauge({
+    name: "rollcall_ending_credential_in_use",
+    help: `1 for a client of this member whose secret or certificate is about to end. At most ${ending.addressesMax} addresses for each of ${ending.credentialsMax} tokens.`,
+    labelNames: ["token", "reason", "address"],
+    registers: [registry],
+  });
+  for (const { token, reason, addresses } of credentials.slice(0, ending.credentialsMax))
+    for (const address of addresses.slice(0, ending.addressesMax)) inUse.set({ token, reason, address }, 1);
   return registry.metrics();
 }

@@ -65,13 +65,15 @@ export function define(command: Command): void {
     );
     const agents = await examineAgents(api, services).catch(orNone);
     const unexplained = services.filter((one) => !isExplainedByAgents(one, agents));
-    const problems = worstFirst([
-      ...withServices([...general, ...problemsOfAgents(agents)], cluster, unexplained, Date.now()),
-      ...(await examineInstances(api, services).catch(orNone)),
-    ]);
     // It waits for every member, and a member that does not respond is the finding then.
     const isWhole = cluster.members.every(({ reachable }) => reachable);
-    const openAccess = isWhole ? await examineAccess(api, await caller) : [];
+    const access = isWhole ? await examineAccess(api, await caller) : null;
+    const { openAccess = [], unsure = "" } = access ?? {};
+    const problems = worstFirst([
+      ...withServices([...general, ...problemsOfAgents(agents)], cluster, unexplained, Date.now()),
+      ...(access?.problems ?? []),
+      ...(await examineInstances(api, services).catch(orNone)),
+    ]);
     const ofAgents = agents.length === 0 ? "" : `, ${counted(agents.length, "agent")}`;
     const looked = `Looked at ${counted(cluster.members.length, "member")}${ofAgents} and ${servicesInWords(services)}.${unread}`;
     const isServerTyped = command.getOptionValueSourceWithGlobals("server") === "cli";
@@ -83,7 +85,7 @@ export function define(command: Command): void {
       : cluster.members.find(({ id }) => id === cluster.member)?.clientUrl;
     const text =
       problems.length === 0
-        ? `${looked} ${notAsked.length === 0 ? "All is well." : "Found no problem."}`
+        ? `${looked} ${notAsked.length === 0 && unsure === "" ? "All is well." : "Found no problem."}`
         : `${looked}\n${inWords(problems, consoleUrl)}${server}`;
     const paragraphs = [
       text,
@@ -91,6 +93,7 @@ export function define(command: Command): void {
       services.length > lookedAtMax
         ? `Overrides and traffic splits were checked for ${lookedAtMax} of the services.`
         : "",
+      unsure,
       learnersInWords(cluster),
       ...[...load].map(([member, requests]) => requestsInWords(member, requests)),
       ...openAccess.map(({ state, advice }) => `${state}\n${advice}`),
@@ -102,6 +105,7 @@ export function define(command: Command): void {
       ...(agents.length > 0 && { agents: agents.length }),
       problems,
       ...(notAsked.length > 0 && { notAsked }),
+      ...(unsure !== "" && { unsureOfCredentials: true }),
       ...(learners.length > 0 && { learners }),
       ...(load.size > 0 && { requests: Object.fromEntries(load) }),
     };

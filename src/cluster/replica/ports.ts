@@ -6,6 +6,7 @@
  * because the simulator could not control their order.
  */
 
+import type { endingReasons } from "../../base/lib/ending-reasons.ts";
 import type { MemoryUse } from "../../api/diagnosis/capacity.ts";
 import type { Message } from "../raft/messages.ts";
 import type { MembershipChange, RejectReason } from "../raft/io.ts";
@@ -215,6 +216,31 @@ export interface ClientsReport {
   } | null;
   /** Only for a service, and only with `security`. */
   readonly pollers?: readonly SeenPoller[];
+  /** Only for all clients. Other members get it once all know the rule `credentialReports`. */
+  readonly credentials?: CredentialReport;
+}
+
+export interface CredentialReport {
+  /** The recent uses of credentials that are about to end, and of those that may replace them. */
+  readonly uses: readonly CredentialUse[];
+  /** Whether this member accepts a previous secret or CA. */
+  readonly hasOverlap: boolean;
+}
+
+/** The uses of one secret or certificate by one client, at one member. */
+export interface CredentialUse extends Pick<SeenClient, "protocol" | "address" | "idleMs"> {
+  /** The name that the token keeps in a rotation. */
+  readonly token: string;
+  /** The time since the first use. */
+  readonly ageMs: number;
+  readonly isConnected: boolean;
+  readonly ending: Ending | null;
+}
+
+export interface Ending {
+  readonly reason: (typeof endingReasons)[number];
+  /** Milliseconds since 1970. Null if it works until an operator removes it. */
+  readonly endsAtMs: number | null;
 }
 
 /** The reads of one service by one client, at one member. */

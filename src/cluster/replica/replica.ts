@@ -581,11 +581,12 @@ export class Replica implements RegistryMember, PeerHandler {
       case "report":
         return respond({ kind: "report", report: this.#health.report() });
       case "clients": {
-        const report = this.#clients.local(request.query);
+        const { credentials, ...report } = this.#clients.local(request.query);
         const isKnown = isInForce("clientSecurity", this.registry);
         return respond({
           kind: "clients",
           ...(isKnown ? report : { clients: report.clients, security: null }),
+          ...(credentials !== undefined && isInForce("credentialReports", this.registry) && { credentials }),
         });
       }
       case "listeners":

@@ -8,12 +8,15 @@
 
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
+import type { PeerSecrets } from "../../base/lib/peer-secrets.ts";
 import { handshakeHeaders, headerNames, readWord, type Handshake } from "./handshake.ts";
 
 const secretCharactersMin = 16;
 
 export class Authenticator {
-  readonly #secret: string | null;
+  #secrets: PeerSecrets | null;
+  /** The members whose last response was not signed with the previous secret. */
+  readonly #moved = new Set<string>();
 
   /** `secret`: null for no proofs. Throws RangeError for a secret with fewer than 16 characters. */
   constructor(secret: string | null) {
@@ -22,7 +25,18 @@ export class Authenticator {
         `the peer secret has ${secret.length} characters, and at least ${secretCharactersMin} are needed`,
       );
     }
-    this.#secret = secret;
+    this.#secrets = secret === null ? null : { current: secret, next: null, previous: null };
+  }
+
+  /** They count from the next request on. Open streams stay. */
+  set(secrets: PeerSecrets): void {
+    this.#secrets = secrets;
+    this.#moved.clear();
+  }
+
+  /** Whether this member has responded since `set`, and no longer signs with the previous secret. */
+  hasMoved(id: string): boolean {
+    return this.#moved.has(id);
   }
 
   /** The headers of a request. `path` includes the query. */
@@ -34,7 +48,7 @@ export class Authenticator {
 
   acceptsRequest(headers: IncomingHttpHeaders, handshake: Handshake, method: string, path: string): boolean {
     const nonce = readWord(headers, headerNames.nonce) ?? "";
-    return this.#accepts(headers, ["request", method, path, nonce], handshake);
+    return this.#signer(headers, ["request", method, path, nonce], handshake) !== null;
   }
 
   /** The headers of the response to a request with this nonce. */
@@ -43,19 +57,34 @@ export class Authenticator {
   }
 
   acceptsResponse(headers: IncomingHttpHeaders, handshake: Handshake, nonce: string): boolean {
-    return this.#accepts(headers, ["answer", nonce], handshake);
+    const signer = this.#signer(headers, ["answer", nonce], handshake);
+    if (signer === "previous") this.#moved.delete(handshake.id);
+    else if (signer !== null && this.#secrets?.previous != null) this.#moved.add(handshake.id);
+    return signer !== null;
   }
 
-  #accepts(headers: IncomingHttpHeaders, context: readonly string[], handshake: Handshake): boolean {
+  /** The secret that has made the proof. Null if the proof is refused. */
+  #signer(
+    headers: IncomingHttpHeaders,
+    context: readonly string[],
+    handshake: Handshake,
+  ): keyof PeerSecrets | null {
     // A member without a secret refuses one with a secret, which expects a proof from the other side too.
-    if (this.#secret === null) return headers[headerNames.proof] === undefined;
-    const expected = Buffer.from(sign(this.#secret, context, handshake));
+    if (this.#secrets === null) return headers[headerNames.proof] === undefined ? "current" : null;
     const given = Buffer.from(readWord(headers, headerNames.proof) ?? "");
-    return given.byteLength === expected.byteLength && timingSafeEqual(given, expected);
+    for (const kind of ["current", "next", "previous"] as const) {
+      const secret = this.#secrets[kind];
+      if (secret === null) continue;
+      const expected = Buffer.from(sign(secret, context, handshake));
+      if (given.byteLength === expected.byteLength && timingSafeEqual(given, expected)) return kind;
+    }
+    return null;
   }
 
   #proof(context: readonly string[], handshake: Handshake): Record<string, string> {
-    return this.#secret === null ? {} : { [headerNames.proof]: sign(this.#secret, context, handshake) };
+    return this.#secrets === null
+      ? {}
+      : { [headerNames.proof]: sign(this.#secrets.current, context, handshake) };
   }
 }
 

@@ -93,6 +93,7 @@ export class HttpPeerNetwork implements PeerNetwork {
   readonly #fetches = new Set<SnapshotFetch>();
   /** Each stream and each snapshot has a connection of its own. */
   readonly #pools: Readonly<Record<"streams" | "messages" | "requests" | "snapshots", Pool>>;
+  readonly authenticator: Authenticator;
   readonly bootstrap: BootstrapClient;
   #clusterId: string | null = null;
   /** The newest membership; null while none is known. */
@@ -120,6 +121,7 @@ export class HttpPeerNetwork implements PeerNetwork {
       snapshots: new Pool({ keepAlive: false }),
     };
     const authenticator = new Authenticator(options.secret);
+    this.authenticator = authenticator;
     const self = (): PeerIdentity => this.#identity();
     const fallback = this.#tlsMode === "both" ? new PlainFallback(this.#logger) : null;
     this.#dialer = new Dialer(self, authenticator, new Resolver(), tls, fallback);

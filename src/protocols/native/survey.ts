@@ -4,6 +4,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ServingCore } from "../../serving/contract.ts";
+import { endingAmong } from "../../serving/ending-credentials.ts";
 import { serviceJson } from "./schema/render.ts";
 import { onCheck, problemsSeenByOne } from "../../api/diagnosis/cluster.ts";
 import { holdsOf, isOnlyHeld } from "../../api/diagnosis/holds.ts";
@@ -12,15 +13,22 @@ import type { Verdict } from "../../api/diagnosis/verdict.ts";
 import type { MeasuredService } from "../../base/observability/service-metrics.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
 import { clusterFacts } from "./routes/cluster.ts";
-import { problemsOfQuota, problemsOfToken } from "../../api/diagnosis/teams.ts";
+import { problemOfCredential, problemsOfQuota, problemsOfToken } from "../../api/diagnosis/teams.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 
 export async function survey(core: ServingCore) {
   const { member, memberId, own } = core;
   if (member === null)
-    return { services: [], holds: [], problems: core.readiness().map((check) => onCheck(memberId, check)) };
+    return {
+      services: [],
+      holds: [],
+      ending: [],
+      problems: core.readiness().map((check) => onCheck(memberId, check)),
+    };
   const services = await measured(own.view);
   const cluster = await clusterFacts(own);
+  // Only the clients of this member, so that a scrape asks no other member for its list.
+  const ending = endingAmong(core.endingCredentials.report().uses).inUse;
   const problems = [
     ...problemsSeenByOne(cluster, member.staleMs()),
     // `expiry_held` covers these. Otherwise a hold in one namespace would look like mass expiry in any.
@@ -28,9 +36,15 @@ export async function survey(core: ServingCore) {
       one.problems.filter(({ code }) => code !== "service_protected" || !one.isOnlyHeld),
     ),
     ...problemsOfTeams(own.view),
+    ...ending.map((one) => problemOfCredential(one, Date.now())),
   ];
   // The clock of a member that is behind stands still, so its holds would never end.
-  return { services, problems, holds: member.trouble()?.isOtherBetter === true ? [] : holdsOf(cluster) };
+  return {
+    services,
+    problems,
+    ending,
+    holds: member.trouble()?.isOtherBetter === true ? [] : holdsOf(cluster),
+  };
 }
 
 function problemsOfTeams(registry: MachineView): readonly Verdict[] {

@@ -155,6 +155,8 @@ export const ruleVersions = {
   personIdsInHistories: 10,
   /** A login may be renewable, and the command `renewLogins`. */
   renewableLogins: 10,
+  /** Members report which credentials their clients use. */
+  credentialReports: 10,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

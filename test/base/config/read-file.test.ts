@@ -5,7 +5,8 @@ import { afterAll, expect, test } from "vitest";
 import {
   readConfigFile,
   readJoinToken,
-  readPeerSecret,
+  peerSecretsIn,
+  readPeerSecrets,
   readTokensFile,
 } from "../../../src/base/config/read-file.ts";
 import { readFirstLine, readPem } from "../../../src/base/config/text-file.ts";
@@ -24,13 +25,15 @@ test("a config file that is missing or a folder is reported in one sentence", ()
 test("a secret is the first line of its file, and a short one is refused without showing it", () => {
   const file = join(folder, "secret");
   writeFileSync(file, "0123456789abcdef \nanother line\n");
-  expect(readPeerSecret(file)).toBe("0123456789abcdef");
+  expect(readPeerSecrets(file).current).toBe("0123456789abcdef");
   const utf16 = Buffer.from("\ufeff0123456789abcdef\n", "utf16le");
   writeFileSync(file, utf16);
-  expect(readPeerSecret(file), "as in the first release").toBe(utf16.toString().split("\n")[0]?.trim());
+  expect(readPeerSecrets(file).current, "as in the first release").toBe(
+    utf16.toString().split("\n")[0]?.trim(),
+  );
   writeFileSync(file, "hunter2");
-  expect(() => readPeerSecret(file)).toThrow(/at least 16 characters/);
-  expect(() => readPeerSecret(file)).not.toThrow(/hunter2/);
+  expect(() => readPeerSecrets(file)).toThrow(/at least 16 characters/);
+  expect(() => readPeerSecrets(file)).not.toThrow(/hunter2/);
 });
 
 function fileWith(content: string | Buffer): string {
@@ -65,4 +68,18 @@ test.each([
 ])("in the token file, the mistake in the grants %j is named", (grants, says) => {
   const file = fileWith(JSON.stringify({ tokens: [{ name: "a", sha256: "0".repeat(64), grants }] }));
   expect(() => readTokensFile(file)).toThrow(says);
+});
+
+test("only a labelled line of the peer secret file is a further secret", () => {
+  const [a, b] = ["a".repeat(16), "b".repeat(16)];
+  expect(peerSecretsIn(`${a}\n# the secret of all members\n${b}\n`, "f")).toEqual({
+    current: a,
+    next: null,
+    previous: null,
+  });
+  expect(peerSecretsIn(`${a}\r\nnext=${b}\r\n`, "f")).toEqual({ current: a, next: b, previous: null });
+  expect(peerSecretsIn(`${b}\nprevious=${a}`, "f")).toEqual({ current: b, next: null, previous: a });
+  expect(() => peerSecretsIn(`${a}\nnext=`, "f")).toThrow(
+    "The secret after next= in the peer secret file f must have",
+  );
 });

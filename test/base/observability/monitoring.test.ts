@@ -13,7 +13,7 @@ test.each(["scripts/monitoring/alerts.yml", "scripts/monitoring/grafana.json", "
     const exposed =
       ofMember +
       (await renderServices("n1", [])) +
-      (await renderUsage("n1", { namespace: [], token: [] }, []));
+      (await renderUsage("n1", { namespace: [], token: [] }, [], []));
     const missing = used.map(([, name = ""]) => name).filter((name) => !exposed.includes(`# TYPE ${name} `));
     expect(missing).toEqual([]);
     expect(used.length).toBeGreaterThan(5);

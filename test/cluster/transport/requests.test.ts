@@ -105,6 +105,23 @@ const replies: readonly PeerResponse[] = [
     ],
   },
   {
+    kind: "clients",
+    clients: [],
+    security: { completeMs: 2.5, tlsOptional: [], hasTokens: true },
+    credentials: {
+      hasOverlap: true,
+      uses: [null, { reason: "previous_secret", endsAtMs: 1_760_000_000_000 } as const].map((ending) => ({
+        protocol: "etcd",
+        address: "10.0.0.7",
+        token: "shop",
+        idleMs: 1.5,
+        ageMs: 2.5,
+        isConnected: true,
+        ending,
+      })),
+    },
+  },
+  {
     kind: "clusterStatus",
     members: [
       {

@@ -104,6 +104,25 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   ["backups fail", { [problem("n2", "backup_overdue", "n2")]: steady(1) }, ["RollcallBackupOverdue"]],
   ["a quota is used up", { [problem("n1", "quota_full")]: steady(1) }, ["RollcallQuotaFillsUp"]],
   ["a token expires", { [problem("n1", "token_expires")]: steady(1) }, ["RollcallTokenExpires"]],
+  [
+    "a client keeps an old secret",
+    { [problem("n1", "credential_ends")]: steady(1) },
+    ["RollcallCredentialEnds"],
+  ],
+  [
+    "a client that keeps an old secret is named",
+    {
+      'rollcall_ending_credential_in_use n1 token="shop" reason="previous_secret" address="10.0.0.7"':
+        steady(1),
+    },
+    ["RollcallCredentialEnds"],
+  ],
+  ["a client moves to the new secret", { [problem("n1", "credential_ends")]: "1+0x44 0" }, []],
+  [
+    "a member keeps the old peer secret",
+    { [problem("n1", "peer_secret_ends", "n3")]: steady(1) },
+    ["RollcallPeerSecretEnds"],
+  ],
   ["a link has stopped", { [ofService("n1", "link_stopped")]: steady(1) }, ["RollcallLinkStopped"]],
   ["a link is stale", { [ofService("n1", "link_stale")]: steady(1) }, ["RollcallLinkStale"]],
   ["a link is incomplete", { [ofService("n1", "link_incomplete")]: steady(1) }, ["RollcallLinkIncomplete"]],

@@ -55,6 +55,22 @@ async function secured(): Promise<Secured> {
 
 afterEach(() => void vi.useRealTimers());
 
+test("the clients of a token that expires are named, and after its rotation those with the previous secret", async () => {
+  const { as, add, works } = await secured();
+  const ending = async () => (await as("admin", "GET", "/v1/clients")).json.endingCredentials?.inUse;
+  const secret = await add({ lifetimeMs: 8 * dayMs });
+  await works(secret);
+  expect(await ending()).toBeUndefined();
+  vi.setSystemTime(Date.now() + 7 * dayMs);
+  const named = { token: "shop", addresses: ["127.0.0.1"], endsAt: expect.any(String) };
+  expect(await ending()).toEqual([{ ...named, reason: "token_expires" }]);
+  const { token } = (await as("admin", "POST", "/v1/tokens/shop/rotate", { overlapMs: 8 * dayMs })).json;
+  expect(await ending()).toEqual([{ ...named, reason: "previous_secret" }]);
+  vi.setSystemTime(Date.now() - 7 * dayMs);
+  await works(token);
+  expect(await ending()).toEqual([]);
+});
+
 test("a stored token has its grants until it is removed, and only its hash is stored", async () => {
   const { as, add, works, member } = await secured();
   const secret = await add();

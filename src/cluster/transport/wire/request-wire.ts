@@ -3,10 +3,12 @@
  * Every `decode` and `read` function throws a DecodeError for bytes that make no sense.
  */
 
+import { endingReasons } from "../../../base/lib/ending-reasons.ts";
 import { decode, DecodeError, encode, type FieldReader } from "../../../base/lib/message-pack.ts";
 import type { MembershipChange } from "../../raft/io.ts";
 import { readResult, resultToArray } from "../../../state/machine/result-codec.ts";
 import type {
+  CredentialUse,
   MemberReport,
   PeerResponse,
   PeerRequest,
@@ -193,14 +195,44 @@ const rejectReasons = Object.keys({
   malformed: true,
 } satisfies Record<PeerRejectReason, true>) as PeerRejectReason[];
 
-function clientsFields({ clients, security, pollers }: ClientsReport): readonly unknown[] {
+function clientsFields({ clients, security, pollers, credentials }: ClientsReport): readonly unknown[] {
   const listed = clients.map(({ protocol, address, token, idleMs, isSubscribed, isByName, isEncrypted }) => {
     const fields = [protocol, address, token, idleMs, isSubscribed, isByName];
     return security === null || isEncrypted === null ? fields : [...fields, isEncrypted];
   });
   if (security === null) return [listed];
   const fields = [listed, security.completeMs, security.tlsOptional, security.hasTokens];
+  if (credentials !== undefined)
+    return [...fields, [], credentials.uses.map(useFields), credentials.hasOverlap];
   return pollers === undefined ? fields : [...fields, pollers.map(pollerFields)];
+}
+
+function useFields(use: CredentialUse): readonly unknown[] {
+  const { protocol, address, token, idleMs, ageMs, isConnected, ending } = use;
+  return [
+    protocol,
+    address,
+    token,
+    idleMs,
+    ageMs,
+    isConnected,
+    ending?.reason ?? null,
+    ending?.endsAtMs ?? null,
+  ];
+}
+
+function readUse(fields: FieldReader): CredentialUse {
+  const use = {
+    protocol: fields.text(),
+    address: fields.text(),
+    token: fields.text(),
+    idleMs: fields.number(0),
+    ageMs: fields.number(0),
+    isConnected: fields.boolean(),
+  };
+  const [given, endsAtMs] = [fields.textOrNull(), fields.integerOrNull()];
+  const reason = endingReasons.find((one) => one === given);
+  return { ...use, ending: reason === undefined ? null : { reason, endsAtMs } };
 }
 
 function pollerFields(poller: SeenPoller): readonly unknown[] {
@@ -231,7 +263,10 @@ function readClients(fields: FieldReader): ClientsReport {
   const tlsOptional = fields.list("protocols", (item) => item.text());
   const security = { completeMs, tlsOptional, hasTokens: fields.boolean() };
   if (!fields.hasMore()) return { clients, security };
-  return { clients, security, pollers: fields.list("pollers", (item) => item.nested("poller", readPoller)) };
+  const pollers = fields.list("pollers", (item) => item.nested("poller", readPoller));
+  if (!fields.hasMore()) return { clients, security, pollers };
+  const uses = fields.list("uses", (item) => item.nested("use", readUse));
+  return { clients, security, credentials: { uses, hasOverlap: fields.boolean() } };
 }
 
 function readClient(fields: FieldReader): SeenClient {

@@ -2,6 +2,8 @@
 
 import type { ClientList, ClusterClient } from "../../../api/types.ts";
 import { clientList } from "../../../api/schemas.ts";
+import { showingWindowMs } from "../../../api/diagnosis/teams.ts";
+import { endingAmong } from "../../../serving/ending-credentials.ts";
 import { anonymousName } from "../../../base/lib/anonymous.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
@@ -39,6 +41,7 @@ export const listClients: Endpoint = read({
         withoutToken: { ...openAccessOf(byMember, seen.filter(hasNoToken)), instances },
       }),
       ...(tlsOptional.size > 0 && { withoutTls: openAccessOf(byMember, plain) }),
+      endingCredentials: endingCredentialsOf(byMember),
     } satisfies ClientList);
   },
 });
@@ -104,6 +107,16 @@ function openAccessOf(
   if (connected > 0 || !completeMs.every((ms) => ms !== null)) return { clients, connected, noneSince: null };
   const quietMs = seen.reduce((least, { idleMs }) => Math.min(least, idleMs), Math.min(...completeMs));
   return { clients, connected, noneSince: new Date(Date.now() - quietMs).toISOString() };
+}
+
+function endingCredentialsOf(byMember: ClientsByMember): ClientList["endingCredentials"] {
+  const reports = [...byMember.values()];
+  const { inUse, unsureMs } = endingAmong(reports.flatMap((one) => one?.credentials?.uses ?? []));
+  if (inUse.length === 0 && unsureMs === 0 && !reports.some((one) => one?.credentials?.hasOverlap))
+    return undefined;
+  if (reports.some((one) => one?.credentials === undefined)) return { inUse, completeInMs: null };
+  const completeMs = Math.min(...reports.map((one) => one?.security?.completeMs ?? 0));
+  return { inUse, completeInMs: Math.ceil(Math.max(unsureMs, showingWindowMs - completeMs)) };
 }
 
 function listOf(

@@ -20,14 +20,14 @@ export const metrics: Endpoint = server({
   ],
   handle: async ({ core }, _, __, caller) => {
     const { metrics: ofMember, member, memberId } = core;
-    const { services, problems, holds } = await survey(core);
+    const { services, problems, holds, ending } = await survey(core);
     const parts = [await ofMember.render(problems, holds)];
     if (caller.rights.sees(allServices)) parts.push(await renderServices(memberId, services, holds));
     if (member !== null && caller.rights.sees(clusterResource)) {
       const { view } = caller;
       const namespace = await largest(view.usage.accounts("namespace"));
       const token = await largest(view.usage.accounts("token"));
-      parts.push(await renderUsage(memberId, { namespace, token }, view.quotas()));
+      parts.push(await renderUsage(memberId, { namespace, token }, view.quotas(), ending));
     }
     return text(200, parts.join("\n"), ofMember.contentType);
   },

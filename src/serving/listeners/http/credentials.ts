@@ -1,9 +1,14 @@
 /** Reads what a client has shown on a connection: a token, or a certificate. */
 
 import type { Socket } from "node:net";
-import { TLSSocket, type PeerCertificate } from "node:tls";
+import { TLSSocket, type DetailedPeerCertificate } from "node:tls";
 import { tokenIn } from "../../../base/net/authorization.ts";
-import type { Credentials } from "../../identity.ts";
+import type { Certificate, Credentials } from "../../identity.ts";
+
+/** Reading a certificate is slow, so it is done once for each connection. */
+const certified = new WeakMap<Socket, Credentials>();
+
+const chainMax = 8;
 
 /** `token`: from a place that only this protocol has. It wins over the header `Authorization`, unless it is empty. */
 export function credentialsOf(socket: Socket, authorization?: string, token?: string | null): Credentials {
@@ -11,8 +16,22 @@ export function credentialsOf(socket: Socket, authorization?: string, token?: st
   // `authorized` means that the certificate comes from the CA in --tls-ca-file. Node 22 also sets it for a resumed
   // TLS 1.3 session without any certificate (nodejs/node#35317).
   const isCertified = shown === null && socket instanceof TLSSocket && socket.authorized;
-  const name = isCertified
-    ? (socket.getPeerCertificate() as Partial<PeerCertificate> | null)?.subject?.CN
-    : null;
-  return { token: shown, certificateName: typeof name === "string" ? name : null };
+  if (!isCertified) return { token: shown, certificateName: null };
+  if (!certified.has(socket)) certified.set(socket, certificateOf(socket));
+  return certified.get(socket)!;
+}
+
+function certificateOf(socket: TLSSocket): Credentials {
+  const own = socket.getPeerCertificate(true) as Partial<DetailedPeerCertificate> | null;
+  const name = own?.subject?.CN;
+  if (typeof name !== "string") return { token: null, certificateName: null };
+  const chain: Certificate[] = [];
+  let next = own as DetailedPeerCertificate | undefined;
+  // A root is its own issuer.
+  while (next !== undefined && chain.length < chainMax && next.fingerprint256 !== chain.at(-1)?.fingerprint) {
+    const [validFromMs, expiresAtMs] = [Date.parse(next.valid_from), Date.parse(next.valid_to)];
+    chain.push({ fingerprint: next.fingerprint256, validFromMs, expiresAtMs });
+    next = next.issuerCertificate;
+  }
+  return { token: null, certificateName: name, chain };
 }

@@ -1,0 +1,75 @@
+/** Rotates the members' shared secret without a restart: reads its file again, and names the members that lag behind. */
+
+import { readFile, stat } from "node:fs/promises";
+import { previousSecretCheck } from "../api/diagnosis/member.ts";
+import type { ReadinessCheck } from "../api/types.ts";
+import { peerSecretsIn } from "../base/config/read-file.ts";
+import { ConfigError } from "../base/config/start-error.ts";
+import type { PeerSecrets } from "../base/lib/peer-secrets.ts";
+import type { Logger } from "../base/observability/logger.ts";
+import type { Member } from "../cluster/raft/types.ts";
+import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
+
+/** The pause between two calls of `ask`, milliseconds. */
+export const peerSecretEveryMs = 2_000;
+
+export class PeerSecret {
+  readonly #path: string;
+  readonly #network: HttpPeerNetwork;
+  readonly #logger: Logger;
+  #secrets: PeerSecrets;
+  #text: string | null = null;
+  #reading: Promise<void> | null = null;
+  #others: readonly Member[] = [];
+
+  constructor(path: string, secrets: PeerSecrets, network: HttpPeerNetwork, logger: Logger) {
+    this.#path = path;
+    this.#secrets = secrets;
+    this.#network = network;
+    this.#logger = logger;
+    network.authenticator.set(secrets);
+  }
+
+  /** One call at a time: the disk may hang. */
+  reload(): Promise<void> {
+    this.#reading ??= this.#reload().finally(() => (this.#reading = null));
+    return this.#reading;
+  }
+
+  async #reload(): Promise<void> {
+    // The secret may have come through a pipe, or from a file that was deleted after the start.
+    const text = await stat(this.#path)
+      .then((found) => (found.isFile() ? readFile(this.#path, "utf8") : null))
+      .catch(() => null);
+    if (text === null || text === this.#text) return;
+    this.#text = text;
+    try {
+      const secrets = peerSecretsIn(text, this.#path);
+      if (JSON.stringify(secrets) === JSON.stringify(this.#secrets)) return;
+      this.#secrets = secrets;
+      this.#network.authenticator.set(secrets);
+      this.#logger.info({}, "peer secret reloaded");
+    } catch (error) {
+      if (!(error instanceof ConfigError)) throw error;
+      this.#logger.error(
+        { reason: error.message },
+        "new peer secret cannot be used: the old one stays in use",
+      );
+    }
+  }
+
+  /** A stream proves the secret only when it opens. So each other member is asked for a new proof. */
+  async ask(others: readonly Member[]): Promise<void> {
+    this.#others = others;
+    if (this.#secrets.previous !== null)
+      await Promise.all(others.map((member) => this.#network.bootstrap.identity(member)));
+  }
+
+  checks(): readonly ReadinessCheck[] {
+    if (this.#secrets.previous === null) return [];
+    const { authenticator } = this.#network;
+    return this.#others
+      .filter(({ id }) => !authenticator.hasMoved(id))
+      .map(({ id }) => previousSecretCheck(id));
+  }
+}
