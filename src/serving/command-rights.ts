@@ -73,12 +73,16 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
     case "renewLogins":
     case "setAnonymous":
       return [["admin", clusterResource]];
+    case "changeHolds": {
+      // Such a token can take any instance out of discovery anyway.
+      const isOfServices = command.change === "end" && by.rights.may("operate", allServices);
+      return [["operate", isOfServices ? allServices : clusterResource]];
+    }
     case "setQuota":
     case "recordAction":
     case "renew":
     case "expire":
     case "noteTrouble":
-    case "changeHolds":
       return [["operate", clusterResource]];
   }
 }

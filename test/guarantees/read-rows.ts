@@ -56,6 +56,7 @@ export const notAsked: Readonly<Record<string, readonly string[]>> = {
   "it writes, with one of two rights, and its response has no body": ["/eureka", "/eureka/v2"].flatMap(
     (root) => ["PUT", "DELETE"].map((method) => `eureka ${method} ${root}/apps/{app}/{id}/status`),
   ),
+  "it writes, with one of several rights, and its response has no body": ["consul PUT /v1/agent/maintenance"],
   "its response has no data": ofZooKeeper("auth sasl ping sync removeWatches closeSession"),
 };
 

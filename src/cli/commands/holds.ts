@@ -93,5 +93,5 @@ const help = `
 A hold keeps overdue instances listed for up to five minutes, after trouble of the cluster, or when much of a namespace falls
 silent together. To see them: ${rollcall} services -A, then ${rollcall} instances SERVICE
 
-Release instances only if you know that they are dead. That needs the right to write the service. The commands end, off and on
-need the right to operate the cluster.`;
+Release instances only if you know that they are dead. That needs the right to write the service. The command end
+needs the right to operate all services or the cluster. The commands off and on need the right to operate the cluster.`;

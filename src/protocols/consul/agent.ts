@@ -21,13 +21,13 @@ import { fields, lenientBody, textField } from "./fields.ts";
 import { goFlag } from "./go-values.ts";
 import { findAlsoRemoved, findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
 import {
+  asMaintainer,
   reporterOn,
   changeChecks,
   keyOf,
   putNode,
   putService,
   updateNode,
-  asOperator,
 } from "./registration.ts";
 import { describeService, hostOfNode, type Described } from "./service-definitions.ts";
 
@@ -151,8 +151,8 @@ export async function setMaintenance(call: ConsulCall): Promise<HttpResponse> {
 /** The node is the caller's machine. */
 export async function setNodeMaintenance(request: ConsulCall): Promise<HttpResponse> {
   const isEnabled = enableIn(request);
-  const call = asOperator(request);
-  await call.caller.read({ consistency: "linearizable" });
+  await request.caller.read({ consistency: "linearizable" });
+  const call = asMaintainer(request);
   await updateNode(call, call.machine, async () => {
     const node =
       nodeRecord(call, call.machine) ??

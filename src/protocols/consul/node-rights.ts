@@ -11,7 +11,13 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { givenMetadata } from "../../base/lib/reserved.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { preview } from "../../serving/input/invalid.ts";
-import { allServices, isMonitor, isOnOwnRecords, serviceResource } from "../../serving/rights.ts";
+import {
+  allServices,
+  clusterResource,
+  isMonitor,
+  isOnOwnRecords,
+  serviceResource,
+} from "../../serving/rights.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { hasAgentReach } from "../../state/registry/agents.ts";
 import { isProbe, reaches, type CheckDefinition, type Reach } from "../../state/registry/checks.ts";
@@ -49,6 +55,19 @@ export function mustOwnNode(call: ConsulCall, node: Instance): void {
     "forbidden",
     `The node ${preview(node.id)} belongs to an agent with another token. Use another name, or let an administrator deregister the node.`,
   );
+}
+
+/**
+ * Maintenance takes out every team's services on the node, also those that come later. So it is for tokens that can do
+ * that anyway: by a drain or an override of any service, or by a monitor's check.
+ */
+export function mustMaintainNode(call: ConsulCall, name: string): void {
+  const { caller } = call;
+  const { rights } = caller;
+  if (rights.may("operate", clusterResource) || rights.may("operate", allServices)) return;
+  caller.must("write", isMonitor(rights) ? serviceResource(nodesPlace) : allServices);
+  const ofAgent = agentNode(call, name);
+  if (ofAgent !== null) mustOwnNode(call, ofAgent);
 }
 
 /** Throws `forbidden` unless the token may replace, report or remove this check of the node. */

@@ -14,12 +14,12 @@ import {
   type CheckDefinition,
 } from "../../state/registry/checks.ts";
 import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state/registry/model.ts";
-import { serviceResource, clusterResource } from "../../serving/rights.ts";
+import { serviceResource } from "../../serving/rights.ts";
 import { SharedWrites } from "../../serving/shared-writes.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isAmbiguous, loginId, type Facts } from "./facts.ts";
 import { nodeRecord, allOn } from "./lookup.ts";
-import { mustOwnCheck, mustWriteService, reachOf } from "./node-rights.ts";
+import { mustMaintainNode, mustOwnCheck, mustWriteService, reachOf } from "./node-rights.ts";
 import { describeMachine, type Described } from "./service-definitions.ts";
 
 /** Checks to add or replace. Existing checks stay, except the ones that `isRemoved` names. */
@@ -118,9 +118,9 @@ export async function moveServices(call: ConsulCall, node: string, host: string)
   }
 }
 
-/** The call for a route that needs the right to operate the cluster, which covers all nodes. */
-export function asOperator(call: ConsulCall): ConsulCall {
-  call.caller.must("operate", clusterResource);
+/** The call for maintenance of the caller's node, which covers the services of all teams there. */
+export function asMaintainer(call: ConsulCall): ConsulCall {
+  mustMaintainNode(call, call.machine);
   return { ...call, caller: call.caller.unrestricted };
 }
 

@@ -43,6 +43,8 @@ const {
 } = policies;
 /** Each operation of a transaction needs its own right. */
 const transactKeys = { ...writeKeys, right: "any" } as const;
+/** Several rights allow it: see `node-rights.ts`. */
+const maintainNode = { ...keepInstance, right: "any", scope: "nothing" } as const;
 /** The key of a claimed node is enough: see `agents/ownership.ts`. */
 const byNodeKey = { ...keepInstance, tokenless: "unrecorded" } as const;
 
@@ -50,7 +52,7 @@ const entries: readonly Entry[] = [
   ["PUT", "agent/service/register", writeInstance, agent.register],
   ["PUT", "agent/service/deregister/{id*}", keepInstance, agent.deregister],
   ["PUT", "agent/service/maintenance/{id*}", operateService, agent.setMaintenance],
-  ["PUT", "agent/maintenance", policies.operateCluster, agent.setNodeMaintenance],
+  ["PUT", "agent/maintenance", maintainNode, agent.setNodeMaintenance],
   ["PUT", "agent/check/register", writeInstance, agent.registerCheck],
   ["PUT", "agent/check/deregister/{check*}", keepInstance, agent.deregisterCheck],
   ["PUT", "agent/check/pass/{check*}", keepInstance, agent.pass],

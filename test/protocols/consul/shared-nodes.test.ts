@@ -9,13 +9,25 @@ import { serveConsul } from "./serve-consul.ts";
 const node = "127.0.0.1";
 const record = `/v1/namespaces/rollcall.consul/services/nodes/instances/${node}`;
 
+const others = {
+  cluster: { operate: ["cluster"] },
+  operator: { operate: ["services"] },
+  writer: { write: ["services"] },
+  reader: { read: ["services", "cluster"] },
+};
+
 async function sharedNode() {
   const tokens = ["shop", "pay"].map((team) => {
     const own = [`services:${team}-`, "rollcall.consul/services:nodes"];
     return aToken(team, { read: ["services"], write: [...own, `keys:${team}/`], operate: own });
   });
   const consul = await serveConsul({
-    tokens: [...tokens, aToken("admin"), aToken("monitor", { write: ["rollcall.consul/services:nodes"] })],
+    tokens: [
+      ...tokens,
+      ...Object.entries(others).map(([name, grants]) => aToken(name, grants)),
+      aToken("admin"),
+      aToken("monitor", { write: ["rollcall.consul/services:nodes"] }),
+    ],
   });
   const as = (team: string) => (path: string, body?: object) =>
     consul.put(path, body, { "X-Consul-Token": team });
@@ -30,6 +42,7 @@ async function sharedNode() {
     shop,
     pay,
     admin,
+    as,
     monitor: as("monitor"),
     health,
     member: consul.member,
@@ -253,4 +266,29 @@ test("a team cannot give its instance the Consul id of another team's service th
       metadata: { color: "blue" },
     }),
   ]).toEqual([403, 201, 403, 403, 200]);
+});
+
+test.for(["monitor", "writer", "operator", "cluster"])(
+  "the token %s may maintain a node, and neither a team nor a reader may",
+  async (name) => {
+    const { as, statuses } = await sharedNode();
+    const isDraining = (): boolean => statuses().includes("pay-web draining");
+    for (const enable of [true, false]) {
+      for (const other of ["shop", "reader", ""])
+        expect(await as(other)(`/agent/maintenance?enable=${enable}`)).toBe(403);
+      expect(isDraining()).toBe(!enable);
+      expect(await as(name)(`/agent/maintenance?enable=${enable}`)).toBe(200);
+      expect(isDraining()).toBe(enable);
+    }
+  },
+);
+
+test("operate on all services may end holds, but neither turn them off nor download a backup", async () => {
+  const { native } = await sharedNode();
+  const post = (change: string, token: string) => native("POST", `/v1/holds/${change}`, undefined, token);
+  expect([await post("end", "operator"), await post("end", "cluster"), await post("end", "shop")]).toEqual([
+    200, 200, 403,
+  ]);
+  expect(await post("off", "operator")).toBe(403);
+  expect(await native("GET", "/v1/cluster/backup", undefined, "operator")).toBe(403);
 });

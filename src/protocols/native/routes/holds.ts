@@ -56,7 +56,8 @@ export const releaseHeld: Endpoint = write({
 function changing(change: ChangeHolds["change"], id: string, summary: string): Endpoint {
   return write({
     id,
-    policy: policies.operateCluster,
+    // The command decides whether `operate` on all services is enough.
+    policy: change === "end" ? { ...policies.operateCluster, scope: "nothing" } : policies.operateCluster,
     method: "POST",
     path: `/v1/holds/${change}`,
     summary,
