@@ -49,13 +49,15 @@ async function site(settings: object = {}) {
     member.commit({ kind: "addToken", ...token, lifetimeMs: null });
   }
   const [folder, dataDir] = [folderWith(), folderWith()];
-  const configure = (port = 1, agent = secrets.machines): void =>
+  const configure = (port = 1, agent = secrets.machines, checks: object[] = []): void =>
     writeFiles(folder, {
-      "a.json": { service: { name: "file", port, token: agent }, acl: { tokens: { agent, ...settings } } },
+      "a.json": { service: { name: "file", port, token: agent }, checks, acl: { tokens: { agent, ...settings } } },
     });
   const wire = new Failover([`http://127.0.0.1:${consul.port}`], log);
   const world = { isAway: false, isOld: false };
+  const sent: string[] = [];
   const send = (request: MemberRequest) => {
+    sent.push(request.path);
     if (world.isAway) return Promise.reject(new NoResponse("No member responds."));
     // Members of 1.1.0 lack two routes, and need a token for the others.
     if (world.isOld && /amend|reclaim/.test(request.path)) return wire.send({ ...request, path: "/v1/none" });
@@ -98,6 +100,7 @@ async function site(settings: object = {}) {
   return {
     member,
     world,
+    sent,
     secrets,
     configure,
     ask,
@@ -250,6 +253,17 @@ test("simultaneous registrations each get their own answer", async () => {
     [200, 200, 403, 200],
     ["file up", "shop-a up", "shop-b up"],
   ]);
+});
+
+test("a failing check of the node reaches the members before a caller's service", async () => {
+  const { put, configure, secrets, world, sent, statuses } = await site();
+  world.isAway = true;
+  configure(1, secrets.machines, [{ name: "disk", ttl: "1h" }]);
+  await put("reload");
+  [world.isAway, sent.length] = [false, 0];
+  expect(await put("service/register", "admin", web)).toBe(200);
+  expect(sent.filter((path) => /check|service/.test(path))).toEqual(["/v1/rollcall/check/m1", "/v1/rollcall/service/m1"]);
+  expect(statuses()).toEqual(["file down", "shop-web down"]);
 });
 
 test.for(["maintenance?enable=true", "reload", "leave"])(

@@ -129,6 +129,15 @@ export class Differences {
     return null;
   }
 
+  /** The first check of the node that has an attempt left. They come before all services. */
+  nextNodeCheck(): Subject | null {
+    for (const [key, wanted] of this.#wanted) {
+      if (wanted.kind !== "check") break;
+      if (this.#nextFor(key) !== "nothing") return wanted;
+    }
+    return null;
+  }
+
   /** Null if the members have it, or have refused everything. */
   beginAttempt(subject: Subject): Attempt | null {
     const key = keyOf(subject);

@@ -190,6 +190,9 @@ export class Sync {
   /** Sends what the first proposal needs, or gives its caller the members' answer. */
   #advance({ subject, isAmendment }: Change): Promise<unknown> {
     const differences = this.#differences;
+    // Otherwise the caller's service would be up on a failing node.
+    const nodeCheck = subject.kind === "service" ? differences.nextNodeCheck() : null;
+    if (nodeCheck !== null) return this.#register(differences.beginAttempt(nodeCheck)!);
     let refusal = subject.kind === "node" ? this.#claimed?.refusal : differences.refusalOf(subject);
     if (refusal === undefined || isAmendment) {
       const attempt = differences.beginAttempt(subject);
