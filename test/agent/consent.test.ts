@@ -51,7 +51,11 @@ async function site(settings: object = {}) {
   const [folder, dataDir] = [folderWith(), folderWith()];
   const configure = (port = 1, agent = secrets.machines, checks: object[] = []): void =>
     writeFiles(folder, {
-      "a.json": { service: { name: "file", port, token: agent }, checks, acl: { tokens: { agent, ...settings } } },
+      "a.json": {
+        service: { name: "file", port, token: agent },
+        checks,
+        acl: { tokens: { agent, ...settings } },
+      },
     });
   const wire = new Failover([`http://127.0.0.1:${consul.port}`], log);
   const world = { isAway: false, isOld: false };
@@ -64,7 +68,7 @@ async function site(settings: object = {}) {
     const isTokenless = world.isOld && request.method === "PUT" && request.token === "";
     return wire.send(isTokenless ? { ...request, token: "wrong" } : request);
   };
-  const open = async () => {
+  const open = async (address = "192.0.2.1") => {
     const common = { dataDir, members: { send }, log };
     const configuration = readConfiguration({ paths: [folder], allowsScripts: false });
     const machine = await Machine.start(
@@ -77,7 +81,7 @@ async function site(settings: object = {}) {
       },
       { time: new HandClock(), run: () => Promise.resolve(null) },
     );
-    const node = { name: "m1", address: "192.0.2.1", meta: { rack: "7" } };
+    const node = { name: "m1", address, meta: { rack: "7" } };
     const uplink = new Uplink({ ...common, local: machine.state, node, version: "1.2.3", failsOver: false });
     await uplink.recheck();
     return { machine, uplink };
@@ -137,9 +141,9 @@ async function site(settings: object = {}) {
         bytes: null,
         ...limits,
       }),
-    restart: async () => {
+    restart: async (address?: string) => {
       await close();
-      agent = await open();
+      agent = await open(address);
     },
   };
 }
@@ -262,8 +266,28 @@ test("a failing check of the node reaches the members before a caller's service"
   await put("reload");
   [world.isAway, sent.length] = [false, 0];
   expect(await put("service/register", "admin", web)).toBe(200);
-  expect(sent.filter((path) => /check|service/.test(path))).toEqual(["/v1/rollcall/check/m1", "/v1/rollcall/service/m1"]);
+  expect(sent.filter((path) => /check|service/.test(path))).toEqual([
+    "/v1/rollcall/check/m1",
+    "/v1/rollcall/service/m1",
+  ]);
   expect(statuses()).toEqual(["file down", "shop-web down"]);
+});
+
+test("programs can register while the node of an earlier agent runs out, but not if that agent lives on", async () => {
+  const { put, secrets, restart, problems, member, recheck, statuses } = await site();
+  await restart("192.0.2.2");
+  expect(await put("service/register", secrets.shop, web)).toBe(200);
+  expect(await problems()).toMatchObject([{ Reason: expect.stringContaining("has a running agent") }]);
+
+  const now = performance.now.bind(performance);
+  const later = vi.spyOn(performance, "now").mockImplementation(() => now() + 12_000);
+  onTestFinished(() => later.mockRestore());
+  expect(await put("service/register", secrets.shop, { Name: "shop-api" })).toBe(500);
+  later.mockRestore();
+
+  member.advance(7_000);
+  await recheck();
+  expect(statuses()).toEqual(["file up", "shop-web up"]);
 });
 
 test.for(["maintenance?enable=true", "reload", "leave"])(

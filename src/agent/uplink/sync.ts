@@ -32,6 +32,9 @@ const pausesMs = { compare: 60_000, firstRetry: 1_000, longestRetry: 16_000 } as
 /** After a slow response, the next registration waits a multiple of the delay. That keeps the members' queues short. */
 const pace = { quickMs: 100, factor: 20, pauseMsMax: 10_000, lookEveryMs: 500 } as const;
 
+/** For this long after the start, a node with this name may be left from this agent's predecessor. */
+const predecessorMs = 2 * agentTtlMs;
+
 const codes: Record<number, ErrorCode> = { 400: "invalid_argument", 403: "forbidden", 413: "too_large" };
 
 export class Sync {
@@ -42,6 +45,7 @@ export class Sync {
   readonly #differences = new Differences();
   readonly #tokens = new TokensInUse();
   readonly #ready = Promise.withResolvers<void>();
+  readonly #startedAtMs = performance.now();
   #hasLocalChanges = true;
   #maintenance: string | undefined;
   /** The first proposal. What the members should have includes its change. */
@@ -228,9 +232,13 @@ export class Sync {
       this.#compareAtMs = 0;
       if (!(error instanceof Refusal)) throw error;
       node.lose();
-      this.proposals.refuseAll(
-        new RollcallError("unavailable", `The members refuse the node of this agent: ${error.message}`),
-      );
+      // Programs register once, at their start. A machine with a new address or data folder must not turn them away.
+      if (error instanceof Outdated && performance.now() - this.#startedAtMs < predecessorMs)
+        this.proposals.acceptAll();
+      else
+        this.proposals.refuseAll(
+          new RollcallError("unavailable", `The members refuse the node of this agent: ${error.message}`),
+        );
       throw error;
     }
   }
