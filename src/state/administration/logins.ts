@@ -59,7 +59,10 @@ export class Logins implements LoginsView {
     return logins;
   }
 
+  /** Replaces the login with this digest, if there is one. */
   put(login: Login): void {
+    const former = this.#byDigest.get(login.digest);
+    if (former !== undefined) this.#changed.remove(former);
     const record = new LoginRecord(login);
     this.load(record);
     this.#changed.put(record);

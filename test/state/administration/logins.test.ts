@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { administrationLimits as limits, type AddLogin } from "../../../src/state/administration/commands.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
+import { decodeCommands } from "../../../src/state/machine/command-codec.ts";
 import { continueAfterRestore } from "../../../src/state/machine/restore.ts";
 import { versionOf } from "../../../src/state/machine/versions.ts";
 import { register } from "../../support/commands.ts";
@@ -117,6 +118,18 @@ test("a renewal starts the lifetime again, but only of a renewable login that ha
   expect([job, late, ada].map((one) => logins.withDigest(one.digest)!.expiresAt - at)).toEqual([
     120_000, 60_000, 60_000,
   ]);
+});
+
+test("a renewal gives the same state hash, whether or not a member has written a snapshot before it", () => {
+  const job = login("job", { isRenewable: true });
+  harness.ok(job);
+  harness.save();
+  harness.ok({ kind: "renewLogins", digests: [job.digest] }, { at: at + 10_000 });
+  const other = new Harness().registry;
+  for (const { commands, clusterTime } of harness.log) other.apply(decodeCommands(commands), clusterTime);
+  const hash = harness.registry.stateHash();
+  harness.restart();
+  expect([other.stateHash(), harness.registry.stateHash()]).toEqual([hash, hash]);
 });
 
 test("a job with more allocations than a person may have logins loses none of them", () => {

@@ -3,6 +3,7 @@
  * codec as a real one does.
  */
 
+import assert from "node:assert/strict";
 import { decodeCommands, encodeCommands } from "../../../src/state/machine/command-codec.ts";
 import type {
   Command,
@@ -16,7 +17,7 @@ import type { Instance, InstanceKey } from "../../../src/state/registry/model.ts
 import { compareText } from "../../../src/base/lib/names.ts";
 import { takeSteps } from "../../../src/base/lib/steps.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
-import type { StateRecord, Totals } from "../../../src/state/common/record-format.ts";
+import { totalsOf, type StateRecord, type Totals } from "../../../src/state/common/record-format.ts";
 import type { InstanceFilter } from "../../../src/state/registry/view.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
 import { expireAt } from "../../support/expiry.ts";
@@ -130,6 +131,8 @@ export class Harness {
   /** Goes on as a member that was restarted. `earlier`: the machine to share memory with. */
   restart(earlier?: Machine): void {
     this.save();
+    const { count, sum } = totalsOf(this.snapshot);
+    assert.deepEqual(this.totals, { count, sum }, "a member would take this snapshot as damaged");
     this.registry = takeSteps(Machine.loadInSteps(this.records(), earlier), Infinity)!;
   }
 }
