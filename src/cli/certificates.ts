@@ -42,17 +42,18 @@ export function makeCertificates(folder: string, members: readonly CertifiedMemb
   writeFileSync(config, requestConfig);
   const newKey = (name: string): void =>
     openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", file(`${name}.key`));
-  const request = (name: string, ...more: readonly string[]): void =>
-    openssl("req", "-new", "-config", config, "-key", file(`${name}.key`), "-subj", `/CN=${name}`, ...more);
+  const request = (name: string, subject: string, ...more: readonly string[]): void =>
+    openssl("req", "-new", "-config", config, "-key", file(`${name}.key`), "-subj", subject, ...more);
 
   if (!existsSync(file("ca.key"))) {
     newKey("ca");
-    request("ca", "-x509", "-days", days.ca, "-out", file("ca.crt"));
+    // While a CA is replaced, TLS finds the CA of a certificate without a key identifier by its name alone.
+    const subject = `/CN=Rollcall CA ${randomBytes(4).toString("hex")}`;
+    request("ca", subject, "-x509", "-days", days.ca, "-out", file("ca.crt"));
   }
   const certify = (name: string, extensions: readonly string[]): void => {
     newKey(name);
-    request(name, "-out", file("request"));
-    // While a CA is replaced, both have the same name, and only the key identifier tells them apart.
+    request(name, `/CN=${name}`, "-out", file("request"));
     const common = ["basicConstraints = CA:FALSE", "authorityKeyIdentifier = keyid"];
     writeFileSync(file("extensions"), [...common, ...extensions].join("\n"));
     const serial = `0x${randomBytes(16).toString("hex")}`;

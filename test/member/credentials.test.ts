@@ -1,5 +1,5 @@
-import { createHash } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createHash, X509Certificate } from "node:crypto";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { tmpdir } from "node:os";
@@ -123,4 +123,14 @@ test("files that cannot be used are reported once, and the old ones stay", async
   expect(log.filter((line) => line.includes("the old ones stay"))).toHaveLength(1);
   expect(await serial()).toBe(before);
   expect(await status("GET", services, "client")).toBe(200);
+});
+
+test("a new CA has another name than the one that it replaces", () => {
+  const newCaName = (): string => {
+    const folder = mkdtempSync(join(tmpdir(), "rollcall-ca-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    makeCertificates(folder, []);
+    return new X509Certificate(readFileSync(join(folder, "ca.crt"))).subject;
+  };
+  expect(newCaName()).not.toBe(newCaName());
 });
