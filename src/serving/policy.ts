@@ -75,5 +75,6 @@ export const policies = {
   listQuotas: { right: "read", scope: "nothing", priority: "list", shows: "data" },
   readAudit: { right: "any", scope: "nothing", priority: "list", shows: "data" },
   manageTokens: { right: "admin", scope: "cluster", priority: "high", shows: "nothing" },
+  operateAll: { right: "operate", scope: "nothing", priority: "high", shows: "nothing" },
   operateCluster: { right: "operate", scope: "cluster", priority: "high", shows: "nothing" },
 } as const satisfies Record<string, Policy>;

@@ -57,7 +57,7 @@ function changing(change: ChangeHolds["change"], id: string, summary: string): E
   return write({
     id,
     // The command decides whether `operate` on all services is enough.
-    policy: change === "end" ? { ...policies.operateCluster, scope: "nothing" } : policies.operateCluster,
+    policy: change === "end" ? policies.operateAll : policies.operateCluster,
     method: "POST",
     path: `/v1/holds/${change}`,
     summary,
