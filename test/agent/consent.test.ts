@@ -7,9 +7,11 @@ import { readConfiguration } from "../../src/agent/files/folder.ts";
 import { NoResponse, type MemberRequest } from "../../src/agent/forward/contract.ts";
 import { Failover } from "../../src/agent/forward/failover.ts";
 import { Machine } from "../../src/agent/local/machine.ts";
+import { Proposals } from "../../src/agent/uplink/proposals.ts";
 import { Uplink } from "../../src/agent/uplink/uplink.ts";
 import { agentMarks } from "../../src/base/lib/agent-protocol.ts";
 import { silentLogger as log } from "../../src/base/observability/logger.ts";
+import { isStoppedAgent } from "../../src/state/registry/agents.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
@@ -221,7 +223,7 @@ test("at members of 1.1.0, maintenance of a service whose token has ended gets a
 });
 
 test("what the members refuse gets their reason, and changes nothing", async () => {
-  const { ask, put, secrets, limit, snapshot, problems, statuses, recheck } = await site();
+  const { ask, put, secrets, limit, snapshot, problems, statuses, recheck, member } = await site();
   await put("service/register", secrets.shop, web);
   limit("shop", { bytes: 1 });
   limit("machines", { bytes: 1 });
@@ -230,13 +232,50 @@ test("what the members refuse gets their reason, and changes nothing", async () 
     ["service/register", { Name: "shop-api" }],
     ["service/register", { ...web, Meta: { more: "x".repeat(500) } }],
     ["check/register", { Name: "more", ServiceID: "shop-web", TTL: "1h" }],
+    [
+      "service/register",
+      { ...web, Meta: { more: "x".repeat(500) }, Check: { TCP: "localhost:1", Interval: "1h" } },
+    ],
   ];
+  const seen = new Set<string>();
+  member.onEvents(() => statuses().forEach((status) => seen.add(status)));
   const refused = { status: 403, body: expect.stringMatching(/^The members refuse this: .*quota/) };
   for (const [path, body] of attempts)
     expect(await ask("PUT", path, secrets.shop, body), path).toMatchObject(refused);
   expect(await ask("PUT", "maintenance?enable=true", secrets.machines)).toMatchObject(refused);
   await recheck();
   expect([snapshot(), await problems(), statuses()]).toEqual([before, [], ["file up", "shop-web up"]]);
+  expect(seen).not.toContain("shop-web down");
+});
+
+test("an agent that restarts at a full quota is no longer counted as stopped", async () => {
+  const { limit, restart, node, put, world } = await site();
+  limit("machines", { bytes: 1 });
+  world.isAway = true;
+  await put("maintenance?enable=true");
+  world.isAway = false;
+  await restart();
+  expect(isStoppedAgent(node())).toBe(false);
+});
+
+test("callers keep waiting in line while the members answer, and are let go when they stop", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const applied: number[] = [];
+  const proposals = new Proposals(() => {});
+  const subject = { kind: "service", id: "a" } as const;
+  for (const i of [0, 1, 2, 3])
+    void proposals.add(
+      () => ({ subject, isAmendment: false, preview: (same) => same, apply: () => applied.push(i) }),
+      5_000,
+    );
+  for (const _ of [0, 1]) {
+    await vi.advanceTimersByTimeAsync(4_999);
+    proposals.acceptFirst();
+  }
+  expect(applied).toEqual([0, 1]);
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(applied).toEqual([0, 1, 2, 3]);
 });
 
 test("a node takes 63 checks beside its heartbeat, also while the members are away", async () => {

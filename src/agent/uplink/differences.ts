@@ -101,7 +101,7 @@ export class Differences {
     const news: { check: LocalCheck; results: Listed["results"] }[] = [];
     for (const [key, { results }] of this.#listed)
       for (const check of this.#wanted.get(key)?.checks ?? [])
-        if (news.length < changesMax && results.has(check.id) && !isSameResult(check, results.get(check.id)))
+        if (news.length < changesMax && results.has(check.id) && isNewResult(check, results.get(check.id)))
           news.push({ check, results });
     if (news.length === 0) return null;
     for (const { check, results } of news) results.set(check.id, null);
@@ -184,8 +184,11 @@ function unknown({ kind, id }: Subject): Listed {
   return { kind, id, sent: null, isAmended: false, incarnation: null, results: new Map() };
 }
 
-function isSameResult(check: LocalCheck, sent: LocalCheck | null | undefined): boolean {
-  return check.status === sent?.status && check.output === sent.output;
+/** A check of another type is a new check. Its result travels with its registration, which the members may refuse. */
+function isNewResult(check: LocalCheck, sent: LocalCheck | null | undefined): boolean {
+  return (
+    !sent || (check.type === sent.type && (check.status !== sent.status || check.output !== sent.output))
+  );
 }
 
 function keyOf({ kind, id }: Subject): string {

@@ -2,8 +2,12 @@
 
 import type { Change, Prepare } from "../local/contract.ts";
 
+/** The longest wait in line, however quickly the members respond to each proposal. */
+const inLineMsMax = 30_000;
+
 interface Proposal {
   readonly prepare: Prepare;
+  readonly patienceMs: number;
   readonly outcome: PromiseWithResolvers<void>;
   readonly timer: NodeJS.Timeout;
 }
@@ -11,19 +15,21 @@ interface Proposal {
 export class Proposals {
   readonly #waiting: Proposal[] = [];
   readonly #onChange: () => void;
+  /** Runs while the first proposal has no answer. */
+  #patience: NodeJS.Timeout | undefined;
 
   /** `onChange` is called when another proposal has become the first. */
   constructor(onChange: () => void) {
     this.#onChange = onChange;
   }
 
-  /** Resolves when the change is applied: with the members' consent, or after `patienceMs` without it. */
+  /** Resolves when the change is applied: with the members' consent, or when they have not answered for `patienceMs`. */
   add(prepare: Prepare, patienceMs: number): Promise<void> {
     const timer = setTimeout(() => {
       while (this.#waiting.includes(proposal)) this.acceptFirst();
-    }, patienceMs);
-    const proposal = { prepare, outcome: Promise.withResolvers<void>(), timer };
-    if (this.#waiting.push(proposal) === 1) this.#onChange();
+    }, inLineMsMax);
+    const proposal = { prepare, patienceMs, outcome: Promise.withResolvers<void>(), timer };
+    if (this.#waiting.push(proposal) === 1) this.#beginNext();
     return proposal.outcome.promise;
   }
 
@@ -65,7 +71,14 @@ export class Proposals {
   #takeFirst(): Proposal {
     const first = this.#waiting.shift()!;
     clearTimeout(first.timer);
-    this.#onChange();
+    this.#beginNext();
     return first;
+  }
+
+  #beginNext(): void {
+    clearTimeout(this.#patience);
+    const [first] = this.#waiting;
+    if (first !== undefined) this.#patience = setTimeout(() => this.acceptAll(), first.patienceMs);
+    this.#onChange();
   }
 }

@@ -10,7 +10,13 @@ import { body } from "../../../serving/listeners/http/body.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { serviceResource } from "../../../serving/rights.ts";
 import { isInForce } from "../../../state/common/versions.ts";
-import { agentReach, aliveCheckOf, hasLivingAgent, isLeaving } from "../../../state/registry/agents.ts";
+import {
+  agentReach,
+  aliveCheckOf,
+  hasLivingAgent,
+  isLeaving,
+  isStoppedAgent,
+} from "../../../state/registry/agents.ts";
 import type { DeclaredCheck } from "../../../state/registry/checks.ts";
 import { nodesPlace, type Instance } from "../../../state/registry/model.ts";
 import type { ConsulCall } from "../call.ts";
@@ -94,8 +100,10 @@ async function store(
     return undefined;
   } catch (error) {
     if (!(error instanceof RollcallError && error.code === "storage_full")) throw error;
-    if (present !== null && isClaimedBySender(call, present)) return error.message;
-    throw new RollcallError("forbidden", error.message);
+    if (present === null || !isClaimedBySender(call, present))
+      throw new RollcallError("forbidden", error.message);
+    if (isStoppedAgent(present)) await changeChecks(call, present, { checks: [aliveCheck(null)] });
+    return error.message;
   }
 }
 
