@@ -19,6 +19,8 @@ export class PeerSecret {
   readonly #logger: Logger;
   #secrets: PeerSecrets;
   #text: string | null = null;
+  /** The last one that was logged. */
+  #refusal: string | null = null;
   #reading: Promise<void> | null = null;
   #others: readonly Member[] = [];
 
@@ -40,9 +42,10 @@ export class PeerSecret {
     // The secret may have come through a pipe, or from a file that was deleted after the start.
     const text = await stat(this.#path)
       .then((found) => (found.isFile() ? readFile(this.#path, "utf8") : null))
-      .catch(() => null);
+      .catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? null : error));
+    if (text instanceof Error) return this.#refuse(text.message);
     if (text === null || text === this.#text) return;
-    this.#text = text;
+    [this.#text, this.#refusal] = [text, null];
     try {
       const secrets = peerSecretsIn(text, this.#path);
       if (JSON.stringify(secrets) === JSON.stringify(this.#secrets)) return;
@@ -51,11 +54,14 @@ export class PeerSecret {
       this.#logger.info({}, "peer secret reloaded");
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
-      this.#logger.error(
-        { reason: error.message },
-        "new peer secret cannot be used: the old one stays in use",
-      );
+      this.#refuse(error.message);
     }
+  }
+
+  #refuse(reason: string): void {
+    if (reason !== this.#refusal)
+      this.#logger.error({ reason }, "new peer secret cannot be used: the old one stays in use");
+    this.#refusal = reason;
   }
 
   /** A stream proves the secret only when it opens. So each other member is asked for a new proof. */

@@ -1,0 +1,28 @@
+import { rmSync, symlinkSync } from "node:fs";
+import { expect, test } from "vitest";
+import { peerSecretsIn } from "../../src/base/config/read-file.ts";
+import { silentLogger } from "../../src/base/observability/logger.ts";
+import type { HttpPeerNetwork } from "../../src/cluster/transport/http-peer-network.ts";
+import { PeerSecret } from "../../src/member/peer-secret.ts";
+import { folderWith } from "../agent/folder.ts";
+
+test("a peer secret that cannot be read is logged once, and one that was deleted is not", async () => {
+  const secret = "s".repeat(32);
+  const path = `${folderWith({ secret })}/secret`;
+  const [used, errors] = [[] as unknown[], [] as string[]];
+  const network = { authenticator: { set: (secrets: unknown) => used.push(secrets) } };
+  const logger = { ...silentLogger, error: (_: object, message: string) => void errors.push(message) };
+  const file = new PeerSecret(
+    path,
+    peerSecretsIn(secret, path),
+    network as unknown as HttpPeerNetwork,
+    logger,
+  );
+  rmSync(path);
+  await file.reload();
+  expect(errors).toEqual([]);
+  symlinkSync(path, path);
+  await file.reload();
+  await file.reload();
+  expect([errors, used.length]).toEqual([[expect.stringContaining("cannot be used")], 1]);
+});
