@@ -285,8 +285,15 @@ test("the connections of a failed member stay for as long as others of them keep
   }
   const lines = shop.registry.history("default", "cart", { id: "cart20", beforeRevision: null, limit: 9 });
   expect(lines.map(({ type }) => type)).toEqual(["suspect", "registered"]);
-  shop.run(6);
-  expect(shop.ids("cart")).toHaveLength(19);
+  // After a storm of 92 s, the arrivals may stall for a minute.
+  const listedAfter = (seconds: number): number => {
+    for (let i = 0; i < seconds; i += 1) {
+      for (const pod of pods("cart", 19)) shop.connect(pod, "n2");
+      shop.run(1);
+    }
+    return shop.ids("cart").length;
+  };
+  expect([listedAfter(55), listedAfter(1)]).toEqual([20, 19]);
 });
 
 test("the connections of a failed member keep arriving, and stay, although the cluster was slow meanwhile", () => {
