@@ -49,15 +49,11 @@ export function addressOf({ host, port }: Pick<Declaration, "host" | "port">): s
   return `${host} ${port}`;
 }
 
-/** Its probe would have failed by now, were it not held. */
-export function hasHeldProbe(instance: Instance): boolean {
-  return ownHold(instance) !== null && instance.checks.some(({ result }) => result.silentFor.length > 0);
-}
-
-/** The address of an instance that only a probe finds dead, so that it would return with any program there. */
+/** The address of an instance that only a probe finds dead or silent, so that it would return with any program there. */
 export function deadAddressOf(instance: Instance): string | null {
   const { hasLease, declared, checks } = instance;
   // Any number of services on one machine may have no port.
   if (hasLease || isNode(instance) || declared.port === 0) return null;
-  return checks.some(isUnreachable) || hasHeldProbe(instance) ? addressOf(declared) : null;
+  const isHeld = ownHold(instance) !== null && checks.some(({ result }) => result.silentFor.length > 0);
+  return checks.some(isUnreachable) || isHeld ? addressOf(declared) : null;
 }

@@ -190,10 +190,15 @@ test.for<[string, number, Register, Partial<Envelope>, string[]]>([
 test.for<[string, Register, Partial<Envelope>, string[]]>([
   ["goes at once for another team's program on that machine", payments, { by: "pay", ...fromTheMachine }, []],
   ["stays if another team only names its address", payments, { by: "pay", ...elsewhere }, ["a"]],
+  ["stays while a neighbour with a TTL check returns", onMachine("t2", [], "jobs"), { by: "shop" }, ["a"]],
   ["stays while its process returns under new ids", onMachine("m2", [], "management"), { by: "shop" }, ["a"]],
 ])("a probed service that is held %s", ([, arrival, sender, left]) => {
   const harness = new Harness();
-  for (const one of [onMachine("a", [tcpCheck()]), onMachine("m", [tcpCheck()], "management")])
+  for (const one of [
+    onMachine("a", [tcpCheck()]),
+    onMachine("m", [tcpCheck()], "management"),
+    onMachine("t", [ttlCheck("ttl", hour)], "jobs"),
+  ])
     harness.ok(one, { by: "shop" });
   const hold = { cause: "probes", member: null, heardAt: 0, until: minute, locksUntil: minute } as const;
   for (const key of [aKey("a"), aKey("m", "management")]) {
@@ -207,6 +212,21 @@ test.for<[string, Register, Partial<Envelope>, string[]]>([
   harness.restart();
   harness.ok(arrival, sender);
   expect(harness.ids()).toEqual(left);
+});
+
+test("a service that is held for its TTL check stays at a taken address while a member reaches its probe", () => {
+  const harness = new Harness();
+  harness.ok(onMachine("a", [tcpCheck(), ttlCheck("ttl", 10_000)]));
+  for (const check of ["tcp", "ttl"]) tell(harness, aKey("a"), check, "passing");
+  const reports = [{ ...aKey("a"), incarnation: null, check: "tcp", outcome: "silent", output: "" } as const];
+  harness.ok({ kind: "reportChecks", reports, voters: ["n1", "n2"] });
+  const span = { since: 0, lastAt: 9_000, namespace: null };
+  harness.pass(9_000);
+  harness.ok({ kind: "noteTrouble", cause: "slow", member: null, span });
+  harness.pass(2_000);
+  expect(harness.find(aKey("a")).held?.cause).toBe("slow");
+  harness.ok(payments);
+  expect(harness.ids()).toEqual(["a"]);
 });
 
 test("a dead service stays when its neighbour at the same port registers again", () => {

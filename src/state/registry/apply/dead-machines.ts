@@ -15,8 +15,8 @@ import { never, type Registration } from "../data/registration.ts";
 import type { RegistryState } from "../data/registry-state.ts";
 import { RemovedService } from "../data/removed-services.ts";
 import { registryLimits } from "../limits.ts";
-import { isNode, nodeOf, type Declaration, type Instance, type InstanceKey } from "../model.ts";
-import { addressOf, endsWithMachine, hasHeldProbe, isOnlySilent, reapingTime, silentMs } from "../silence.ts";
+import { isNode, nodeOf, ownHold, type Declaration, type Instance, type InstanceKey } from "../model.ts";
+import { addressOf, endsWithMachine, isOnlySilent, reapingTime, silentMs } from "../silence.ts";
 import { nameCheck } from "../status.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
 import { expireCheck, setDeadlines } from "./checks.ts";
@@ -36,14 +36,9 @@ export function noteArrival(context: Context, command: Register): void {
   if (record !== null) abandonChecks(context, record);
   claimAddress(context, command, declared);
 
-  const there = state.byDeadAddress.on(addressOf(declared));
-  // A process that returns under new ids registers its services one by one.
-  const isReturn = there.some(
-    ({ instance }) => instance.namespace === namespace && instance.service === service,
-  );
-  const dead = there.filter(
-    (one) => isReplaced(context, one, command) && !(isReturn && one.instance.held !== null),
-  );
+  const dead = state.byDeadAddress
+    .on(addressOf(declared))
+    .filter((one) => isReplaced(context, one, command, node));
   const reason = `its address went to ${command.service}/${command.id}`;
   for (const registration of oldestOf(dead, registryLimits.followersPerEntry))
     removeInstance(context, registration, "expired", { type: "expired", reason, mayReturn: false });
@@ -90,14 +85,37 @@ function abandonChecks(context: Context, record: Registration): void {
   changeInstance(context, record, { checks }, { type: "check", reason });
 }
 
-function isReplaced(context: Context, dead: Registration, command: Register): boolean {
+function isReplaced(context: Context, dead: Registration, command: Register, node: string | null): boolean {
   const { state } = context;
   const { instance } = dead;
   if (instance.namespace === command.namespace && instance.service === command.service) return false;
   if (wasThere(state.catalog.find(command), command.declared) || !mayReplace(context, dead)) return false;
-  if (hasHeldProbe(instance)) return true;
+  if (hasHeldProbe(dead, state.now)) return !isReturn(state, command, node);
   return silentChecks(dead, state.now, registryLimits.deadAfterMs).some(({ definition }) =>
     isProbe(definition),
+  );
+}
+
+/** Its probe would have failed by now, were it not held. */
+function hasHeldProbe({ instance, checkDeadlines }: Registration, now: number): boolean {
+  const isOverdue = ({ definition }: Check, i: number): boolean =>
+    isProbe(definition) && checkDeadlines[i]! <= now;
+  return ownHold(instance) !== null && instance.checks.some(isOverdue);
+}
+
+/** A process that returns under new ids registers its services one by one, and finds the old ones at its address. */
+function isReturn(
+  state: RegistryState,
+  { namespace, service, declared }: Register,
+  node: string | null,
+): boolean {
+  const near =
+    node === null
+      ? [...(state.catalog.service(namespace, service)?.registrations() ?? [])]
+      : state.byNode.on(node);
+  return near.some(
+    (one) =>
+      one.instance.namespace === namespace && one.instance.service === service && wasThere(one, declared),
   );
 }
 
