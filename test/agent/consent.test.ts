@@ -248,6 +248,18 @@ test("what the members refuse gets their reason, and changes nothing", async () 
   expect(seen).not.toContain("shop-web down");
 });
 
+test("a check whose new type the members refuse still takes its service down", async () => {
+  const { put, secrets, limit, world, recheck, statuses } = await site();
+  await put("service/register", secrets.shop, web);
+  limit("shop", { bytes: 1 });
+  world.isAway = true;
+  const Check = { TCP: "localhost:1", Interval: "1h", Notes: "x".repeat(500) };
+  expect(await put("service/register", secrets.shop, { ...web, Check })).toBe(200);
+  world.isAway = false;
+  await recheck();
+  expect(statuses()).toEqual(["file up", "shop-web down"]);
+});
+
 test("an agent that restarts at a full quota is no longer counted as stopped", async () => {
   const { limit, restart, node, put, world } = await site();
   limit("machines", { bytes: 1 });

@@ -96,12 +96,13 @@ export class Differences {
     return wanted !== undefined && isSameAmendment(wanted, this.#listed.get(keyOf(subject))?.sent);
   }
 
-  /** New results of the checks that the members have; null if there are none. */
-  nextResults(): Changes | null {
+  /** New results of the checks that the members have; null if there are none. Those of `proposed` wait for the consent. */
+  nextResults(proposed?: Subject): Changes | null {
+    const waiting = proposed && keyOf(proposed);
     const news: { check: LocalCheck; results: Listed["results"] }[] = [];
     for (const [key, { results }] of this.#listed)
-      for (const check of this.#wanted.get(key)?.checks ?? [])
-        if (news.length < changesMax && results.has(check.id) && isNewResult(check, results.get(check.id)))
+      for (const check of (key === waiting ? [] : this.#wanted.get(key)?.checks) ?? [])
+        if (news.length < changesMax && results.has(check.id) && !isSameResult(check, results.get(check.id)))
           news.push({ check, results });
     if (news.length === 0) return null;
     for (const { check, results } of news) results.set(check.id, null);
@@ -184,11 +185,8 @@ function unknown({ kind, id }: Subject): Listed {
   return { kind, id, sent: null, isAmended: false, incarnation: null, results: new Map() };
 }
 
-/** A check of another type is a new check. Its result travels with its registration, which the members may refuse. */
-function isNewResult(check: LocalCheck, sent: LocalCheck | null | undefined): boolean {
-  return (
-    !sent || (check.type === sent.type && (check.status !== sent.status || check.output !== sent.output))
-  );
+function isSameResult(check: LocalCheck, sent: LocalCheck | null | undefined): boolean {
+  return check.status === sent?.status && check.output === sent.output;
 }
 
 function keyOf({ kind, id }: Subject): string {

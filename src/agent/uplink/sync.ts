@@ -162,7 +162,7 @@ export class Sync {
     const differences = this.#differences;
     if (this.#hasLocalChanges) this.#readLocalState();
     if (!node.isClaimed) return this.#claim();
-    const changes = differences.nextResults() ?? differences.nextRemovals();
+    const changes = differences.nextResults(this.#proposed?.change.subject) ?? differences.nextRemovals();
     if (changes !== null)
       return this.#paced(requests.sendForNode("changes", changes.body)).then(() => changes.done());
     if (performance.now() >= this.#compareAtMs) return this.#claim();
