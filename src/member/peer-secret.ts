@@ -44,8 +44,9 @@ export class PeerSecret {
       .then((found) => (found.isFile() ? readFile(this.#path, "utf8") : null))
       .catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? null : error));
     if (text instanceof Error) return this.#refuse(text.message);
+    this.#refusal = null;
     if (text === null || text === this.#text) return;
-    [this.#text, this.#refusal] = [text, null];
+    this.#text = text;
     try {
       const secrets = peerSecretsIn(text, this.#path);
       if (JSON.stringify(secrets) === JSON.stringify(this.#secrets)) return;
