@@ -285,15 +285,24 @@ test("the connections of a failed member stay for as long as others of them keep
   }
   const lines = shop.registry.history("default", "cart", { id: "cart20", beforeRevision: null, limit: 9 });
   expect(lines.map(({ type }) => type)).toEqual(["suspect", "registered"]);
-  // After a storm of 92 s, the arrivals may stall for a minute.
-  const listedAfter = (seconds: number): number => {
-    for (let i = 0; i < seconds; i += 1) {
-      for (const pod of pods("cart", 19)) shop.connect(pod, "n2");
-      shop.run(1);
-    }
-    return shop.ids("cart").length;
-  };
-  expect([listedAfter(55), listedAfter(1)]).toEqual([20, 19]);
+  shop.run(9);
+  expect(shop.ids("cart")).toHaveLength(19);
+});
+
+test.each([
+  ["200 clients have arrived within 40 s", 200, 80],
+  ["stragglers arrive after 25 and 40 s", 2, 35],
+])("a failed member's last connection waits longer in a storm: %s", (_, count, expected) => {
+  const shop = new Shop();
+  const all = pods("cart", count);
+  for (const pod of [...all, "pay1"]) shop.connect(pod, "n1");
+  shop.trouble({ cause: "member", member: "n1" }, 0);
+  while (shop.ids("pay").length > 0) {
+    shop.run(1);
+    const arrived = Math.floor((count * Math.max(0, shop.now - 10_000)) / 30_000);
+    for (const pod of all.slice(0, arrived)) shop.connect(pod, "n2");
+  }
+  expect(shop.now).toBe(expected * 1_000);
 });
 
 test("the connections of a failed member keep arriving, and stay, although the cluster was slow meanwhile", () => {

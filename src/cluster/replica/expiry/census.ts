@@ -7,6 +7,7 @@ import { joinNames } from "../../../base/lib/names.ts";
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
 import type { Departure, Silence, TroubleSpan, PeerFacts } from "../../../state/registry/data/holds.ts";
 import { ownHold, statusOf, type Instance } from "../../../state/registry/model.ts";
+import { reconnectMs, returnMs } from "./hold-times.ts";
 import type { LostTime } from "./lost-time.ts";
 
 /** A share among this many providers is within 5 points of the namespace's. */
@@ -163,17 +164,22 @@ export class Census {
     });
   }
 
-  /** When a connection that the member lost in this failure was last back; -Infinity if none is. */
-  lastReturnFrom({ member, lastAt }: TroubleSpan, namespace: string): number {
-    return once(this.#returns, `${namespace} ${member} ${lastAt}`, () =>
-      Math.max(
-        ...this.#sampleOf(namespace, false).map(({ isConnection, lastSilence }) =>
-          isConnection && lastSilence?.member === member && lastSilence.heardAt <= lastAt
-            ? lastSilence.endedAt
-            : -Infinity,
-        ),
-      ),
-    );
+  /**
+   * Until when another connection that the member lost in this failure may be expected; -Infinity if none is back. The
+   * longer a storm of reconnects has lasted, the longer it may stall: members are overloaded, and clients back off.
+   */
+  nextReturnBy({ member, since, lastAt }: TroubleSpan, namespace: string): number {
+    return once(this.#returns, `${namespace} ${member} ${lastAt}`, () => {
+      const returns = this.#sampleOf(namespace, false).flatMap(({ isConnection, lastSilence }) =>
+        isConnection && lastSilence?.member === member && lastSilence.heardAt <= lastAt
+          ? lastSilence.endedAt
+          : [],
+      );
+      const last = Math.max(...returns);
+      // A few stragglers are no storm. Each return in its second half counts for a second.
+      const recent = returns.filter((time) => time >= (since + last) / 2).length;
+      return last + Math.max(reconnectMs, Math.min(last - since, 1_000 * recent, returnMs));
+    });
   }
 
   #sampleOf(namespace: string, byChecks: boolean): readonly Provider[] {

@@ -177,9 +177,7 @@ class Rule {
   #forOwnTrouble({ provider: { instance, isConnection }, wait }: Case): Delay {
     const delay = this.#lost.delayOf(wait, isConnection);
     const failure = isConnection ? this.#lost.failureDuring(wait) : undefined;
-    const movesBy = failure
-      ? nextReturnBy(failure, this.#census.lastReturnFrom(failure, instance.namespace))
-      : 0;
+    const movesBy = failure ? this.#census.nextReturnBy(failure, instance.namespace) : 0;
     const until = Math.min(Math.max(delay.until, movesBy), wait.dueAt + longestMs);
     return { ...delay, until, isGrowing: delay.isGrowing || movesBy > delay.until };
   }
@@ -265,11 +263,6 @@ class Rule {
     const missedAt = Math.max(silence.heardAt, Math.min(silence.missedAt, ...shown));
     return this.#census.ofService(provider.instance, { ...silence, missedAt });
   }
-}
-
-/** The longer a storm of reconnects has lasted, the longer it may stall: members are overloaded, and clients back off. */
-function nextReturnBy({ since }: TroubleSpan, lastReturnAt: number): number {
-  return lastReturnAt + Math.min(Math.max(lastReturnAt - since, reconnectMs), returnMs);
 }
 
 /** A lease has time for a second attempt. A TTL check and a closed connection do not. */
