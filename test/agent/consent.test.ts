@@ -39,10 +39,10 @@ function summaryOf({ Service, Checks }: Shown) {
   return { port: Service.Port, checks: checks.map((one) => `${one.CheckID} ${one.Status}`).sort() };
 }
 
-// On a busy machine the uplink would pause for a random time between registrations.
-vi.spyOn(Math, "random").mockReturnValue(0);
-
 async function site(settings: object = {}) {
+  // On a busy machine the uplink would pause for a random time between registrations.
+  const random = vi.spyOn(Math, "random").mockReturnValue(0);
+  onTestFinished(() => random.mockRestore());
   const consul = await serveConsul({ tokens: [aToken("admin")] });
   const { member } = consul;
   const secrets = { machines: "machines-0", others: "others-0", shop: "shop-0" };
