@@ -152,10 +152,7 @@ export class Census {
       for (const gone of this.#departedFrom(namespace))
         if (areTogether(gone.silence, silence)) addSilent(gone, gone.silence, false);
       const missedAt = missed.sort((left, right) => left - right)[missed.length >> 1] ?? Infinity;
-      const shared = {
-        ...silence,
-        missedAt: Math.max(silence.heardAt, Math.min(silence.missedAt, missedAt)),
-      };
+      const shared = missedBy(silence, missedAt);
       for (const [peer, own] of peers)
         // A provider that has registered since says nothing about that time.
         if (own === null && wasHeard(peer, shared) && peer.heardSince <= silence.missedAt)
@@ -220,6 +217,11 @@ export class Census {
     const end = Math.min(endedAt, this.#now);
     return isClosed || missedAt + this.#lost.between(heardAt, end) <= end;
   }
+}
+
+/** The same silence, if others show that its fault had begun by this time. */
+export function missedBy(silence: Silence, time: number): Silence {
+  return { ...silence, missedAt: Math.max(silence.heardAt, Math.min(silence.missedAt, time)) };
 }
 
 /** A member would have reported the end of a connection. */

@@ -9,7 +9,7 @@ import { mostDown } from "../../../state/registry/data/expiry-window.ts";
 import type { Silence, TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
 import { hasCriticalCheck } from "../../../state/registry/data/service.ts";
 import { defaultServiceSettings, ownHold, type Hold, type Instance } from "../../../state/registry/model.ts";
-import { Census, once, type ServiceCount } from "./census.ts";
+import { Census, missedBy, once, type ServiceCount } from "./census.ts";
 import { longestMs, reconnectMs, returnMs } from "./hold-times.ts";
 import { Locks } from "./locks.ts";
 import { LostTime, type Delay } from "./lost-time.ts";
@@ -260,8 +260,7 @@ class Rule {
       wait.kind === "probe"
         ? this.#notesOfProbes(one).map(({ since }) => since)
         : [this.#census.ofNamespace(provider.instance.namespace, silence).missedAt];
-    const missedAt = Math.max(silence.heardAt, Math.min(silence.missedAt, ...shown));
-    return this.#census.ofService(provider.instance, { ...silence, missedAt });
+    return this.#census.ofService(provider.instance, missedBy(silence, Math.min(...shown)));
   }
 }
 
