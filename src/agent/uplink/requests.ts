@@ -80,7 +80,7 @@ export class Requests {
     const response = await this.#sender.members.send({ ...request, isRepeatable: true, isBackground: true });
     const [status, text] = [response.status, response.body.toString().trim()];
     if (status === 200) return JSON.parse(text) as Result;
-    // After many attempts the members name only their limit for wrong tokens.
+    // After many wrong tokens, a member's 429 names only its limit.
     if (isForbidden(response))
       throw new Refusal(403, status === 403 ? text : "The token is unknown, or has ended.");
     if (status === 404) throw new Refusal(status, "The member is too old for this agent. Upgrade it.");

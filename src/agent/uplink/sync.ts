@@ -185,7 +185,7 @@ export class Sync {
     this.#differences.want(snapshot);
     this.#tokens.use(this.#differences.wanted);
     if (snapshot.token !== requests.token) [requests.token, this.#compareAtMs] = [snapshot.token, 0];
-    // A new caller gets a new answer.
+    // A new proposal is sent to the members, even if they have refused the same before.
     if (change === undefined || this.#proposed?.prepare === before) return;
     if (change.subject.kind === "node") this.#compareAtMs = 0;
     else this.#differences.forgetRefusal(change.subject);
@@ -219,7 +219,7 @@ export class Sync {
   async #claim(): Promise<void> {
     const { node, requests } = this.#options;
     const body = this.#claimBody();
-    // A wish to compare that comes during the request stays.
+    // So that a `compareWithin` during the request is not overwritten afterwards.
     this.#compareAtMs = Infinity;
     try {
       const inventory = await this.#paced(requests.sendForNode<Inventory>("claim", body));
