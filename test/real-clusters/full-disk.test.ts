@@ -77,17 +77,22 @@ test("when free disk space is low only new registrations are refused, when it is
   );
   expect(warned).toBe(200);
 
-  // A member that cannot write makes some space, so it takes more than one attempt.
-  const renewOnFullDisks = (): Promise<number> => {
-    for (const member of cluster.members) fill(member, 0);
-    return ask("POST", `${instances}/b/renew?timeoutMs=500`, {});
-  };
-  await waitFor(async () => (await renewOnFullDisks()) !== 200, { what: "not even a renewal succeeds" });
+  // The log still has the rest of its last block, and a member that cannot write frees its reserve. So it takes many
+  // renewals to use up the space, and may take them again.
+  const useUpSpace = (): Promise<boolean> =>
+    waitFor(
+      async () => {
+        for (const member of cluster.members) fill(member, 0);
+        return (await ask("POST", `${instances}/b/renew?timeoutMs=500`, {})) !== 200;
+      },
+      { what: "not even a renewal succeeds" },
+    );
+  await useUpSpace();
   expect(cluster.running).toHaveLength(3);
   expect(await ask("GET", "/livez")).toBe(200);
   const advice = await waitFor(
     async () => {
-      await renewOnFullDisks();
+      await useUpSpace();
       const { stdout } = await rollcall(["doctor", "--server", one.clientUrl]);
       return stdout.includes("the disk is full") ? stdout : null;
     },
