@@ -21,18 +21,20 @@ export class BenchCluster {
 
   /**
    * `core`: the core that all members share. Null for any core. `flags`: more options of all members. `flagsOf`:
-   * more options of one member, by its index.
+   * more options of one member, by its index. `program`: the command of a built package, in place of the sources.
    */
   static async start({
     core = null,
     members: count = 3,
     flags = {},
     flagsOf = () => ({}),
+    program,
   }: {
     readonly core?: number | null;
     readonly members?: number;
     readonly flags?: Readonly<Record<string, string>>;
     readonly flagsOf?: (index: number) => Readonly<Record<string, string>>;
+    readonly program?: string;
   } = {}): Promise<BenchCluster> {
     const folder = mkdtempSync(join(tmpdir(), "rollcall-bench-"));
     const ports = await freePorts(2 * count);
@@ -46,6 +48,7 @@ export class BenchCluster {
           clientUrl: `http://127.0.0.1:${ports[i]}`,
           peerPort: ports[i + count] ?? 0,
           flags: { members: list, ...flags, ...flagsOf(i) },
+          ...(program !== undefined && { program }),
         }),
     );
     const cluster = new BenchCluster(members, folder);

@@ -38,10 +38,11 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --commit COMMIT (the last release)  --rounds N (7)  --seconds N (1)  --requests PROTOCOL/KIND,...
   checks       instances that three members check over HTTP every 10 s: the processor time of each member
                  --count INSTANCES (10000)  --seconds N (30)
-  footprint    failover, restart, memory and idle CPU of the built package, beside etcd, ZooKeeper and Consul. Needs Go,
-               and those servers
-                 --requests SYSTEM,... (rollcall,etcd,zookeeper,consul)  --etcd PATH (etcd)  --rounds N (5, leaders killed)
+  footprint    failover, restart, memory, idle CPU and the delay of a change of the built package, beside etcd, ZooKeeper
+               and Consul. Needs Go, and those servers
+                 --requests SYSTEM,... (rollcall,etcd,zookeeper,consul)  --etcd PATH (etcd)  --rounds N (5, members killed)
                  --count INSTANCES (10000)  --seconds N (10, of rest before and during each idle measurement)
+                 --minutes N (3, of rest before the last one)  --commit COMMIT (the working copy)
   same-client  one client library on the real server and on Rollcall's port for it. Needs Go, and that server
                  --protocol etcd|zookeeper|consul|native|bare-grpc (etcd)  --etcd PATH (etcd)
                  native: our API against etcd's. bare-grpc: in place of Rollcall, node:http2 with fixed responses
@@ -70,9 +71,10 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --watchers N (2000)  --seconds N (30)
   xds          many gRPC programs that follow a service at one member, while its instances change
                  --clients N (10000)  --seconds N (20)
-  scale        40,000 watches on one member with 10,000 changes a second; a service with 2,000 instances and 2,000 watches;
-               a million instances that renew
+  scale        the built package with 40,000 watches on one member: its CPU at rest, and the most changes a second that
+               arrive in time; a service with 2,000 instances and 2,000 watches; a million instances that renew
                  --requests streams,service,instances  --seconds N (20)  --count N  --members N (1, for the instances)
+                 --commit COMMIT (the working copy)
   storage      durable appends per second, and the time and memory of a restart
                  --seconds N (3)  --count INSTANCES (100000)
   snapshot-delay  event-loop lag while a member takes snapshots
@@ -121,6 +123,7 @@ const { values, positionals } = parseArgs({
     etcd: text,
     factor: text,
     members: text,
+    minutes: text,
     protocol: text,
     requests: text,
     rounds: text,

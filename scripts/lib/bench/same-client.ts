@@ -27,12 +27,15 @@ export function sameClient({ protocol = "etcd", etcd = "etcd", ...options }: Opt
 }
 
 /** One system after the other, so that each has the machine to itself. */
-export function footprint({ etcd = "etcd", ...options }: Options): Promise<boolean> {
-  const { rounds = "5", seconds = "10", count = "10000", requests } = options;
+export function footprint({ etcd = "etcd", commit, ...options }: Options): Promise<boolean> {
+  const { rounds = "5", seconds = "10", minutes = "3", count = "10000", requests } = options;
   const systems = requests?.split(",") ?? ["rollcall", "etcd", "zookeeper", "consul"];
-  const titles = systems.map((system) => `${system} ${versionOf(system, etcd)}`);
-  const environment = { ETCD: etcd, PACKAGE_BIN: build() };
-  const work = [`-kills=${rounds}`, `-rest=${seconds}s`, `-instances=${count}`, `-member=${sources}/member`];
+  const titles = systems.map(
+    (system) => `${system} ${(system === "rollcall" ? commit : undefined) ?? versionOf(system, etcd)}`,
+  );
+  const environment = { ETCD: etcd, PACKAGE_BIN: systems.includes("rollcall") ? programOf(commit) : "" };
+  const times = [`-rest=${seconds}s`, `-long-rest=${minutes}m`];
+  const work = [`-kills=${rounds}`, ...times, `-instances=${count}`, `-member=${sources}/member`];
   return withLoad((load, base, folder) =>
     systems.every((system, i) => {
       console.log(`\n${titles[i]}, three members`);
@@ -102,6 +105,11 @@ export function release({ rounds = "7", seconds = "1", requests, commit }: Optio
     const rows = requests?.split(",") ?? [];
     return succeeds(load, ["release", ...work, `-base=${base}`, `-folder=${folder}`, ...builds, ...rows], {});
   });
+}
+
+/** The command of the package that is built from this commit, or else from the working copy. */
+export function programOf(commit: string | undefined): string {
+  return commit === undefined ? build() : buildCommit(commit);
 }
 
 /** Returns the command of the built package. */

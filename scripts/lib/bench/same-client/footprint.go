@@ -1,4 +1,4 @@
-// What a cluster of three costs at rest, and how quickly it recovers when its leader is killed.
+// What a cluster of three costs at rest, how quickly it delivers a change, and how quickly it recovers from a kill.
 
 package main
 
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"regexp"
@@ -23,6 +24,8 @@ const (
 	probeEvery = 10 * time.Millisecond
 	patience   = time.Minute
 	loaders    = 50
+	// The changes of one measurement of the delay, and those that a consumer gets before the long rest.
+	measuredChanges, changesOfWork = 60, 1500
 )
 
 // What differs from one system to the next. `write` fails unless a majority has the write.
@@ -32,6 +35,9 @@ type registry struct {
 	leads    func(address string, member int) bool
 	register preparation
 	instance string
+	// The client of a provider, and of its consumer. Nil where the delay of a change is not measured.
+	change preparation
+	watch  watcher
 }
 
 var registries = map[string]registry{
@@ -42,6 +48,8 @@ var registries = map[string]registry{
 		},
 		register: prepareRollcall,
 		instance: "a registration with a lease",
+		change:   prepareRollcall,
+		watch:    watchRollcall,
 	},
 	"etcd": {
 		write: httpWrite("POST", "/v3/kv/put", `{"key":"cHJvYmU="}`),
@@ -52,6 +60,8 @@ var registries = map[string]registry{
 		},
 		register: etcdClient,
 		instance: "a key with its own lease",
+		change:   prepareEtcd,
+		watch:    watchEtcd,
 	},
 	"zookeeper": {
 		write:    zookeeperWrite,
@@ -76,7 +86,8 @@ func footprint(args []string) {
 	flags := flag.NewFlagSet("footprint", flag.ExitOnError)
 	kills := flags.Int("kills", 5, "how often the leader is killed")
 	rest := flags.Duration("rest", 10*time.Second, "the pause before an idle measurement, and its length")
-	instances := flags.Int("instances", 10_000, "instances of the second idle measurement")
+	instances := flags.Int("instances", 10_000, "instances of the later measurements")
+	longRest := flags.Duration("long-rest", 3*time.Minute, "the pause before the last idle measurement; 0 for none")
 	c.addFlags(flags)
 	flags.Parse(args)
 	c.name = flags.Arg(0)
@@ -88,7 +99,8 @@ func footprint(args []string) {
 	for member := range c.members {
 		c.untilWrite(member)
 	}
-	c.printIdle("empty", *rest)
+	c.printIdle("empty, after the start", *rest, *rest)
+	c.printDelay("after the start")
 
 	var failovers, restarts []float64
 	for range *kills {
@@ -96,18 +108,68 @@ func footprint(args []string) {
 		killed := time.Now()
 		c.kill(leader)
 		failovers = append(failovers, c.untilWrite((leader+1)%3, (leader+2)%3).Sub(killed).Seconds()*1000)
-		started := time.Now()
-		c.start(leader)
-		restarts = append(restarts, c.untilWrite(leader).Sub(started).Seconds()*1000)
-		time.Sleep(time.Second)
+		restarts = append(restarts, c.restartMs(leader))
 	}
 	printTimes("no writes after the leader is killed", failovers)
-	printTimes("restart until it takes a write", restarts)
+	printTimes("restart until it takes a write, empty", restarts)
 
 	c.load(*instances)
-	c.printIdle(fmt.Sprintf("%d instances", *instances), *rest)
+	loaded := fmt.Sprintf("%d instances", *instances)
+	c.printIdle(loaded+", just written", *rest, *rest)
+	if *longRest > 0 {
+		c.delaysMs(changesOfWork, 0)
+		c.printIdle(fmt.Sprintf("%s, after %v", loaded, *longRest), *longRest, 2**rest)
+		c.printDelay(fmt.Sprintf("after work and %v of rest", *longRest))
+	}
+
+	restarts = nil
+	for range *kills {
+		follower := (c.leader() + 1) % 3
+		c.kill(follower)
+		restarts = append(restarts, c.restartMs(follower))
+	}
+	printTimes("restart, "+loaded, restarts)
 	fmt.Printf("  An instance is %s.\n", c.instance)
 	c.killAll()
+}
+
+// restartMs starts a member that was killed, and lets it settle afterwards.
+func (c *cluster) restartMs(member int) float64 {
+	started := time.Now()
+	c.start(member)
+	defer time.Sleep(time.Second)
+	return c.untilWrite(member).Sub(started).Seconds() * 1000
+}
+
+// delaysMs has the times from sending a registration to one follower until a consumer at the other follower has it.
+func (c *cluster) delaysMs(count int, pause time.Duration) (delays []float64) {
+	if c.watch == nil {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	leader, run := c.leader(), fmt.Sprint(time.Now().UnixMilli())
+	register, err := c.change([]string{c.address((leader + 1) % 3)}, "change", 1, run)
+	c.must(err)
+	arrivals := make(chan time.Time, count)
+	c.must(c.watch(ctx, c.address((leader+2)%3), "watched-"+run, func() { arrivals <- time.Now() }))
+	for i := range count {
+		// Not in step with the timers of the server.
+		time.Sleep(pause + rand.N(pause+1))
+		sent := time.Now()
+		c.must(register(0, i))
+		select {
+		case arrived := <-arrivals:
+			delays = append(delays, arrived.Sub(sent).Seconds()*1000)
+		case <-time.After(patience):
+			c.must(fmt.Errorf("the consumer got no change within %v", patience))
+		}
+	}
+	return delays
+}
+
+func (c *cluster) printDelay(when string) {
+	printTimes("delay of a change, "+when, c.delaysMs(measuredChanges, 20*time.Millisecond))
 }
 
 func (c *cluster) leader() int {
@@ -161,18 +223,18 @@ func (c *cluster) load(instances int) {
 	group.Wait()
 }
 
-func (c *cluster) printIdle(state string, rest time.Duration) {
+func (c *cluster) printIdle(state string, rest, length time.Duration) {
 	time.Sleep(rest)
 	before := cpuMs(c.pids())
-	time.Sleep(rest)
-	percent := 100 * (cpuMs(c.pids()) - before) / float64(rest.Milliseconds())
-	fmt.Printf("  %-38s %7.1f MiB a member (PSS)\n", "memory, "+state, c.memoryMiB())
-	fmt.Printf("  %-38s %7.2f %% of a core a member\n", "idle CPU, "+state, percent/3)
+	time.Sleep(length)
+	percent := 100 * (cpuMs(c.pids()) - before) / float64(length.Milliseconds())
+	fmt.Printf("  %-48s %7.1f MiB a member (PSS)\n", "memory, "+state, c.memoryMiB())
+	fmt.Printf("  %-48s %7.2f %% of a core a member\n", "idle CPU, "+state, percent/3)
 }
 
 func printTimes(what string, ms []float64) {
 	if slices.Sort(ms); len(ms) > 0 {
-		fmt.Printf("  %-38s %7.0f ms (median of %d, %.0f to %.0f)\n", what, ms[len(ms)/2], len(ms), ms[0], ms[len(ms)-1])
+		fmt.Printf("  %-48s %7.1f ms (median of %d, %.1f to %.1f)\n", what, ms[len(ms)/2], len(ms), ms[0], ms[len(ms)-1])
 	}
 }
 

@@ -14,8 +14,13 @@ const renewEverySeconds = 30;
 /** They send later than they should if the member is too slow. */
 const clients = 32;
 
-export async function instances(count: number, members: number, seconds: number): Promise<boolean> {
-  const cluster = await BenchCluster.start({ members });
+export async function instances(
+  program: string,
+  count: number,
+  members: number,
+  seconds: number,
+): Promise<boolean> {
+  const cluster = await BenchCluster.start({ members, program });
   const [asked] = cluster.members;
   if (asked === undefined) throw new Error("there is a member");
   const pids = cluster.members.map(({ pid }) => pid);

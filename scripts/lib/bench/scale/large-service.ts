@@ -10,8 +10,8 @@ import { WatchConnection } from "./watch-connection.ts";
 
 const reachedAllMsMax = 500;
 
-export async function largeService(count: number, seconds: number): Promise<boolean> {
-  const cluster = await BenchCluster.start();
+export async function largeService(program: string, count: number, seconds: number): Promise<boolean> {
+  const cluster = await BenchCluster.start({ program });
   const [watched, writer] = cluster.members;
   if (watched === undefined || writer === undefined) throw new Error("there are three members");
   const pool = new Pool(writer.clientUrl, 1);

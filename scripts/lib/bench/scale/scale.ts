@@ -1,5 +1,6 @@
 // The sizes that large users report, one after the other.
 
+import { programOf } from "../same-client.ts";
 import { instances } from "./instances.ts";
 import { largeService } from "./large-service.ts";
 import { streams } from "./streams.ts";
@@ -9,10 +10,11 @@ type Options = Readonly<Record<string, string | undefined>>;
 export async function scale({ requests = "streams,service,instances", ...given }: Options): Promise<boolean> {
   const seconds = Number(given["seconds"] ?? 20);
   const countOr = (usual: number): number => Number(given["count"] ?? usual);
+  const program = programOf(given["commit"]);
   const all: Readonly<Record<string, () => Promise<boolean>>> = {
-    streams: () => streams(countOr(40_000), seconds),
-    service: () => largeService(countOr(2_000), seconds),
-    instances: () => instances(countOr(1_000_000), Number(given["members"] ?? 1), seconds),
+    streams: () => streams(program, countOr(40_000), seconds / 2),
+    service: () => largeService(program, countOr(2_000), seconds),
+    instances: () => instances(program, countOr(1_000_000), Number(given["members"] ?? 1), seconds),
   };
   let isWithin = true;
   for (const name of requests.split(",")) {

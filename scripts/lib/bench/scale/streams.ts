@@ -1,75 +1,145 @@
-// One member with very many watches, each of a service of its own, and thousands of changes a second spread over them.
+// One member with very many watches, each of a service of its own: what they cost at rest, and how many changes a second
+// reach them in time.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { connectionsWithin, openFilesMax } from "../../../../src/member/open-files.ts";
+import type { MemberProcess } from "../../../../test/support/member-process.ts";
 import { BenchCluster, residentBytes, toMiB } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { cpuMsOf } from "../rounds.ts";
 import { encode, Pool } from "../wire-client.ts";
 import { WatchConnection } from "./watch-connection.ts";
 
-const changesPerSecond = 10_000;
-const perBatch = 1_000;
+/** The capacity is the highest rate at which 99 % of the changes arrive within this time. */
+const inTimeMs = 1_000;
+const firstRate = 4_000;
+/** The search ends when the rates that were in time and too high are this close. */
+const precision = 1.1;
+const batchEveryMs = 40;
+/** A change that has not arrived this long after the last one was accepted is lost. */
+const lostAfterMs = 30_000;
 /** With few files, a member keeps most of them for watches if it is asked for very many. */
 const watchesMax = 1_000_000;
 /** How many watches connect at a time. */
 const connecting = 500;
 
-export async function streams(asked: number, seconds: number): Promise<boolean> {
+/** Returns false if a change was lost. `seconds`: of each measurement. */
+export async function streams(program: string, asked: number, seconds: number): Promise<boolean> {
   const filesMax = openFilesMax();
   const count = Math.min(asked, connectionsWithin(filesMax, watchesMax).watches);
   if (count < asked) console.log(`only ${count} of ${asked} watches fit: \`ulimit -n\` is ${filesMax}`);
-  const cluster = await BenchCluster.start({ members: 1, flags: { "watches-max": String(watchesMax) } });
-  const [member] = cluster.members;
-  if (member === undefined) throw new Error("there is one member");
-  const pool = new Pool(member.clientUrl, 4);
-  const watches: WatchConnection[] = [];
-  const sentAtMs = new Map<number, number>();
-  const latencies = new Latencies();
-  let received = 0;
-  const changed = (port: number): void => {
-    received += 1;
-    latencies.add(performance.now() - (sentAtMs.get(port) ?? Number.NaN));
-  };
+  const flags = { "watches-max": String(watchesMax) };
+  const cluster = await BenchCluster.start({ members: 1, flags, program });
+  const member = cluster.members[0]!;
+  const load = new Load(member);
   try {
-    while (watches.length < count) {
-      const more = Array.from({ length: Math.min(connecting, count - watches.length) }, (_, i) => {
-        const number = watches.length + i;
-        return new WatchConnection({ clientUrl: member.clientUrl, service: `s${number}`, changed }, number);
+    await load.watch(count);
+    console.log(`${count} watches on one member, each of its own service`);
+    // Every service gets its instance, and the code becomes warm.
+    await load.change(firstRate / 2, (2 * count) / firstRate);
+    await sleep(seconds * 1_000);
+    const cpuMs = cpuMsOf([member.pid]);
+    await sleep(seconds * 1_000);
+    const percent = (cpuMsOf([member.pid]) - cpuMs) / seconds / 10;
+    console.log(`  at rest     ${percent.toFixed(1)} % of a core, ${toMiB(residentBytes(member.pid))} MiB`);
+
+    let [inTime, tooHigh] = [0, Infinity];
+    while (tooHigh > Math.max(inTime, firstRate / 8) * precision && load.lost === 0) {
+      const rate = tooHigh === Infinity ? Math.max(firstRate, 2 * inTime) : (inTime + tooHigh) / 2;
+      const { isInTime, words } = await load.change(rate, seconds);
+      console.log(`  ${`${Math.round(rate)}/s`.padEnd(11)} ${words}`);
+      if (isInTime) inTime = rate;
+      else tooHigh = rate;
+    }
+    console.log(`  capacity    ${Math.round(inTime)} changes/s with a p99 under ${inTimeMs} ms`);
+    if (load.lost > 0) console.log(`  ${load.lost} changes did not arrive`);
+    return load.lost === 0;
+  } finally {
+    load.close();
+    await cluster.end();
+  }
+}
+
+class Load {
+  readonly #member: MemberProcess;
+  readonly #pool: Pool;
+  readonly #watches: WatchConnection[] = [];
+  /** When each batch was due. A change has the position of its batch as its port. */
+  readonly #dueMs = [0];
+  #latencies = new Latencies();
+  #sent = 0;
+  #accepted = 0;
+  #received = 0;
+
+  constructor(member: MemberProcess) {
+    this.#member = member;
+    this.#pool = new Pool(member.clientUrl, (2 * inTimeMs) / batchEveryMs);
+  }
+
+  get lost(): number {
+    return this.#accepted - this.#received;
+  }
+
+  async watch(count: number): Promise<void> {
+    const { clientUrl } = this.#member;
+    const changed = (port: number): void => {
+      this.#received += 1;
+      this.#latencies.add(performance.now() - this.#dueMs[port]!);
+    };
+    while (this.#watches.length < count) {
+      const more = Array.from({ length: Math.min(connecting, count - this.#watches.length) }, (_, i) => {
+        const number = this.#watches.length + i;
+        return new WatchConnection({ clientUrl, service: `s${number}`, changed }, number);
       });
-      watches.push(...more);
+      this.#watches.push(...more);
       await Promise.all(more.map((watch) => watch.open()));
     }
-    const cpu = cpuMsOf([member.pid]);
+  }
+
+  /** Keeps the rate whatever the member does, unless it refuses a batch or falls seconds behind. */
+  async change(rate: number, seconds: number): Promise<{ isInTime: boolean; words: string }> {
+    const pids = [this.#member.pid, process.pid];
+    const cpusMs = pids.map((pid) => cpuMsOf([pid]));
     const begunMs = performance.now();
-    let sent = 0;
-    let refused = 0;
-    for (let turn = 1; performance.now() - begunMs < seconds * 1_000; turn += 1) {
-      // Each change has the number of its batch as its port.
-      const operations = Array.from({ length: perBatch }, (_, i) => {
-        const service = `s${(sent + i) % watches.length}`;
-        return { op: "register", service, id: "a", host: "10.0.0.1", port: turn, ttlMs: 600_000 };
-      });
-      sentAtMs.set(turn, performance.now());
-      const status = await pool.ask(encode("POST", "/v1/batch", { operations }));
-      if (status === 200) sent += perBatch;
-      else refused += 1;
-      await sleep(Math.max(0, begunMs + (turn * perBatch * 1_000) / changesPerSecond - performance.now()));
+    const size = Math.round((rate * batchEveryMs) / 1_000);
+    const requests: Promise<void>[] = [];
+    let isRefused = false;
+    this.#latencies = new Latencies();
+    for (let atMs = 0; atMs < seconds * 1_000 && !isRefused; atMs += batchEveryMs) {
+      await sleep(Math.max(0, begunMs + atMs - performance.now()));
+      const request = this.#send(size, begunMs + atMs).catch(() => 0);
+      requests.push(
+        request.then((status) => {
+          if (status === 200) this.#accepted += size;
+          else isRefused = true;
+        }),
+      );
     }
+    await Promise.all(requests);
+    const endMs = performance.now() + lostAfterMs;
+    while (this.lost > 0 && performance.now() < endMs) await sleep(20);
     const tookMs = performance.now() - begunMs;
-    const cores = (cpuMsOf([member.pid]) - cpu) / tookMs;
-    await sleep(2_000);
-    const perSecond = Math.round((sent * 1_000) / tookMs);
-    console.log(`${count} watches on one member, each of its own service`);
-    console.log(
-      `  changes     ${perSecond}/s (asked for: ${changesPerSecond}/s), ${refused} batches refused`,
-    );
-    console.log(`  latency     ${latencies.toString()}; ${sent - received} changes did not arrive`);
-    console.log(`  the member  ${cores.toFixed(2)} cores, ${toMiB(residentBytes(member.pid))} MiB`);
-    return sent === received && refused === 0 && perSecond >= 0.9 * changesPerSecond;
-  } finally {
-    pool.close();
-    for (const watch of watches) watch.close();
-    await cluster.end();
+    const [member, client] = pids.map((pid, i) => ((cpuMsOf([pid]) - cpusMs[i]!) / tookMs).toFixed(2));
+    const p99 = this.#latencies.percentile(0.99);
+    const memory = toMiB(residentBytes(this.#member.pid));
+    return {
+      isInTime: !isRefused && p99 < inTimeMs,
+      words: `p99 ${Math.round(p99)} ms; the member ${member} cores and ${memory} MiB, this client ${client} cores${isRefused ? "; ended early" : ""}`,
+    };
+  }
+
+  close(): void {
+    this.#pool.close();
+    for (const watch of this.#watches) watch.close();
+  }
+
+  /** Rejects if too many batches are under way. */
+  #send(size: number, dueMs: number): Promise<number> {
+    const port = this.#dueMs.push(dueMs) - 1;
+    const operations = Array.from({ length: size }, () => {
+      const service = `s${this.#sent++ % this.#watches.length}`;
+      return { op: "register", service, id: "a", host: "10.0.0.1", port, ttlMs: 600_000 };
+    });
+    return this.#pool.ask(encode("POST", "/v1/batch?timeoutMs=60000", { operations }));
   }
 }

@@ -7,6 +7,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 /** One address has fewer ports than some measurements need connections. */
 const perAddress = 20_000;
 
+/** All connections read into it, past Node's streams, which would cost as much as the member's writes. */
+const buffer = Buffer.alloc(64 * 1024);
+
 const portField = /"port":(\d+)/;
 const retryAfterHeader = /^Retry-After: (\d+)/m;
 
@@ -47,25 +50,26 @@ export class WatchConnection {
   #connect(): Promise<number | null> {
     const { clientUrl, service, changed } = this.#watched;
     const { hostname: host, port } = new URL(clientUrl);
-    const socket = connect({ host, port: Number(port), localAddress: this.#localAddress });
-    this.#socket = socket;
-    socket.write(
+    const { promise, resolve } = Promise.withResolvers<number | null>();
+    const callback = (length: number): boolean => {
+      const text = buffer.toString("latin1", 0, length);
+      if (text.startsWith("HTTP/1.1 503")) resolve(Number(retryAfterHeader.exec(text)?.[1] ?? 1));
+      this.#rest += text;
+      if (!text.includes("\n", text.length - 4)) return true;
+      const lines = this.#rest.split("\n");
+      this.#rest = "";
+      for (const line of lines) {
+        if (line.startsWith('{"type":"snapshot"')) resolve(null);
+        else if (line.startsWith('{"type":"put"')) changed(Number(portField.exec(line)?.[1]));
+      }
+      return true;
+    };
+    const localAddress = this.#localAddress;
+    this.#socket = connect({ host, port: Number(port), localAddress, onread: { buffer, callback } });
+    this.#socket.on("error", () => {}).once("close", () => resolve(1));
+    this.#socket.write(
       `GET /v1/watch?service=${service} HTTP/1.1\r\nHost: bench\r\nAccept: application/x-ndjson\r\n\r\n`,
     );
-    return new Promise((resolve) => {
-      socket.on("error", () => {});
-      socket.once("close", () => resolve(1));
-      socket.setEncoding("latin1").on("data", (text: string) => {
-        if (text.startsWith("HTTP/1.1 503")) resolve(Number(retryAfterHeader.exec(text)?.[1] ?? 1));
-        this.#rest += text;
-        if (!text.includes("\n", text.length - 4)) return;
-        const lines = this.#rest.split("\n");
-        this.#rest = "";
-        for (const line of lines) {
-          if (line.startsWith('{"type":"snapshot"')) resolve(null);
-          else if (line.startsWith('{"type":"put"')) changed(Number(portField.exec(line)?.[1]));
-        }
-      });
-    });
+    return promise;
   }
 }
