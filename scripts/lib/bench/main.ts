@@ -74,7 +74,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
   scale        the built package with 40,000 watches on one member: its CPU at rest, and the most changes a second that
                arrive in time; a service with 2,000 instances and 2,000 watches; a million instances that renew
                  --requests streams,service,instances  --seconds N (20)  --count N  --members N (1, for the instances)
-                 --commit COMMIT (the working copy)
+                 --commit COMMIT (the working copy). Each step of streams takes half of --seconds
   storage      durable appends per second, and the time and memory of a restart
                  --seconds N (3)  --count INSTANCES (100000)
   snapshot-delay  event-loop lag while a member takes snapshots

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 /** One address has fewer ports than some measurements need connections. */
 const perAddress = 20_000;
 
-/** All connections read into it, past Node's streams, which would cost as much as the member's writes. */
+/** All connections read into this buffer, which avoids the work of Node's streams. */
 const buffer = Buffer.alloc(64 * 1024);
 
 const portField = /"port":(\d+)/;
