@@ -580,7 +580,13 @@ function readBatch(fields: FieldReader): Batch {
 
 function decisionsFields({ ends, marks }: Decisions): readonly unknown[] {
   return [
-    ends.map(({ kind, incarnation, dueAt, keepsInstances }) => [kind, incarnation, dueAt, keepsInstances]),
+    ends.map(({ kind, incarnation, dueAt, keepsInstances, replacedBy }) => [
+      kind,
+      incarnation,
+      dueAt,
+      keepsInstances,
+      ...(replacedBy === undefined ? [] : [replacedBy]),
+    ]),
     marks.map(({ incarnation, dueAt, hold }) => [incarnation, dueAt, hold && holdFields(hold)]),
   ];
 }
@@ -593,6 +599,7 @@ function readDecisions(fields: FieldReader): Decisions {
         incarnation: end.integer(),
         dueAt: end.integer(),
         keepsInstances: end.boolean(),
+        ...(end.hasMore() && { replacedBy: end.integer() }),
       })),
     ),
     marks: fields.list("marks", (item) =>

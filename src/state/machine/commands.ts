@@ -84,6 +84,8 @@ export interface End {
   readonly dueAt: number;
   /** For a lease of keys: the instances that they announce stay without them. */
   readonly keepsInstances: boolean;
+  /** For a probe: the incarnation that has taken the address of its instance, which is then removed. */
+  readonly replacedBy?: number;
 }
 
 export interface Mark {

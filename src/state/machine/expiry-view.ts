@@ -26,6 +26,7 @@ import {
   peerFactsOf,
 } from "../registry/hearing.ts";
 import { isNode, ownHold, type Instance, type ServiceSettings } from "../registry/model.ts";
+import { mayReplace } from "../registry/silence.ts";
 import type { End, Mark } from "./commands.ts";
 import { expiring, holdsInEffect } from "./due-version-9.ts";
 import { dueBy, followsKeys, incarnationOf, providersOf, waitOf, type Due, type Stores } from "./due.ts";
@@ -45,7 +46,7 @@ export interface Provider extends PeerFacts {
 }
 
 /** A deadline that has passed. */
-export interface Overdue extends Omit<End, "keepsInstances"> {
+export interface Overdue extends Omit<End, "keepsInstances" | "replacedBy"> {
   /** Null if no sign of life would have moved the deadline. */
   readonly wait: Wait | null;
   /** The instances that end with it. */
@@ -193,16 +194,16 @@ export class ExpiryView {
     return this.#stores.state.usage.of("namespace", namespace).instances;
   }
 
-  /** All instances of the namespace, or an even sample of this size. */
-  sample(namespace: string, size: number, byChecks: boolean): readonly Provider[] {
+  /** All instances of the namespace, or an even sample of this size. Null stands for all namespaces. */
+  sample(namespace: string | null, size: number, byChecks: boolean): readonly Provider[] {
     const { catalog, leases } = this.#stores.state;
     const all =
-      this.instancesIn(namespace) <= size
+      namespace !== null && this.instancesIn(namespace) <= size
         ? catalog.servicesFrom(namespace, "").flatMap((service) => service.registrations())
         : scattered(leases.slots)
             .map((slot) => leases.holderOf(slot))
             .filter((holder) => holder instanceof Registration)
-            .filter(({ instance }) => instance.namespace === namespace);
+            .filter(({ instance }) => namespace === null || instance.namespace === namespace);
     return all
       .take(size)
       .map((one) => this.#provider(one, byChecks))
@@ -233,6 +234,13 @@ export class ExpiryView {
       if (hosts.has(holder.instance.declared.host)) found.push(this.#provider(holder, false));
     }
     return found;
+  }
+
+  /** Whether the token of the newcomer may remove the instance at its address. */
+  mayReplace(newcomer: Instance, instance: Instance): boolean {
+    const { catalog, senders } = this.#stores.state;
+    const arrived = catalog.find(newcomer)!;
+    return mayReplace(catalog.find(instance)!, arrived.owner, senders.get(arrived));
   }
 
   /** When any lease of keys was last renewed; -1 if there is none. This looks at every lease. */

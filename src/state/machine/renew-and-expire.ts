@@ -9,11 +9,11 @@ import { deleteKeysOf } from "../keyspace/key-changes.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { endLease } from "../keyspace/leases.ts";
 import { applyBacklog } from "../registry/apply/backlog.ts";
-import { expireOrReap, reviewMaintenance } from "../registry/apply/dead-machines.ts";
+import { expireOrReap, removeReplaced, reviewMaintenance } from "../registry/apply/dead-machines.ts";
 import { expireOne } from "../registry/apply/expire.ts";
 import { markHeld } from "../registry/apply/holds.ts";
 import type { ReleaseHeld } from "../registry/commands.ts";
-import { ownHold } from "../registry/model.ts";
+import { ownHold, type InstanceKey } from "../registry/model.ts";
 import { keepAlive } from "../registry/apply/keep-alive.ts";
 import { endOverride } from "../registry/apply/override.ts";
 import { registryLimits } from "../registry/limits.ts";
@@ -55,6 +55,9 @@ export function applyExpire(context: KeyspaceContext, { decisions }: Expire): Co
       // Each of its keys counts, but a lease ends in one entry.
       if (isInForce("boundedEntries", state.counters)) acted += Math.max(0, due.lease.keys.size - 1);
       expireKeyLease(context, due.lease, due.keepsInstances === true);
+    } else if (due.kind === "check" && due.newcomer !== undefined) {
+      removeReplaced(context, due.registration, due.newcomer);
+      expired += 1;
     } else if (due.kind === "lease" && waitsForKeys(context, due.registration)) continue;
     else if (endInstance(context, due)) expired += 1;
     else suspected += 1;
@@ -69,13 +72,19 @@ export function applyExpire(context: KeyspaceContext, { decisions }: Expire): Co
   return { ok: true, kind: "expire", expired, suspected };
 }
 
-type Ending = Due & { readonly keepsInstances?: boolean };
+type Ending = Due & { readonly keepsInstances?: boolean; readonly newcomer?: InstanceKey };
 
 /** The caller acts on each before it takes the next. */
 function* named(context: KeyspaceContext, ends: readonly End[]): Generator<Ending, undefined> {
   for (const end of ends) {
     const due = dueOf(context, end);
-    if (due !== null) yield { ...due, keepsInstances: end.keepsInstances };
+    if (due === null) continue;
+    const by = end.replacedBy === undefined ? null : context.state.leases.find(end.replacedBy);
+    yield {
+      ...due,
+      keepsInstances: end.keepsInstances,
+      ...(by instanceof Registration && { newcomer: by.instance }),
+    };
   }
 }
 

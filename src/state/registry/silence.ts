@@ -57,3 +57,12 @@ export function deadAddressOf(instance: Instance): string | null {
   const isHeld = ownHold(instance) !== null && checks.some(({ result }) => result.silentFor.length > 0);
   return checks.some(isUnreachable) || isHeld ? addressOf(declared) : null;
 }
+
+/** Another token must send its request from that machine, or it could remove whatever is down. */
+export function mayReplace(
+  { instance, owner }: { readonly instance: Instance; readonly owner: string | null },
+  token: string | null,
+  from: string | undefined,
+): boolean {
+  return owner === null || owner === token || from === instance.declared.host || from === instance.node;
+}

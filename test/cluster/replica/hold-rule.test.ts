@@ -305,6 +305,20 @@ test.each([
   expect(shop.now).toBe(expected * 1_000);
 });
 
+test("a small namespace keeps its connections for as long as a storm of other namespaces lasts", () => {
+  const shop = new Shop();
+  const small = { ...register("only", { host: "only" }), namespace: "small" };
+  shop.ok({ ...small, session: "connection:n1" }, { member: "n1" });
+  for (const pod of pods("cart", 100)) shop.connect(pod, "n1");
+  shop.trouble({ cause: "member", member: "n1" }, 0);
+  while (shop.registry.instance(small) !== null) {
+    shop.run(2);
+    for (const pod of pods("cart", Math.min(100, shop.now / 2_000))) shop.connect(pod, "n2");
+  }
+  // The last of the others arrived after 200 s.
+  expect(shop.now).toBe(252_000);
+});
+
 test("the connections of a failed member keep arriving, and stay, although the cluster was slow meanwhile", () => {
   const shop = new Shop();
   for (const pod of pods("cart", 20)) shop.connect(pod, "n1");

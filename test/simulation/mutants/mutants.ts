@@ -454,8 +454,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a held address stays after another service took it",
     file: "cluster/replica/expiry/newcomers.ts",
-    find: `if (instance.declared.port === 0) return false;`,
-    replace: `return false;`,
+    find: `if (instance.declared.port === 0) return undefined;`,
+    replace: `return undefined;`,
     unitTest: {
       file: "test/cluster/replica/ordinary-days.test.ts",
       only: "takes its address: nacos",

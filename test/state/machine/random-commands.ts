@@ -232,12 +232,16 @@ const hold = fc.record({
 
 const decisions = fc.record({
   ends: fc.array(
-    fc.record({
-      kind: fc.constantFrom(...dueKinds),
-      incarnation: revision,
-      dueAt: time,
-      keepsInstances: fc.boolean(),
-    }),
+    fc.record(
+      {
+        kind: fc.constantFrom(...dueKinds),
+        incarnation: revision,
+        dueAt: time,
+        keepsInstances: fc.boolean(),
+        replacedBy: revision,
+      },
+      { requiredKeys: ["kind", "incarnation", "dueAt", "keepsInstances"] },
+    ),
   ),
   marks: fc.array(fc.record({ incarnation: revision, dueAt: time, hold: maybe(hold) })),
 });

@@ -6,7 +6,7 @@ import type { Envelope } from "../../../src/state/machine/commands.ts";
 import type { CheckDefinition } from "../../../src/state/registry/checks.ts";
 import type { CheckReport, Register } from "../../../src/state/registry/commands.ts";
 import { nodesPlace, statusOf, type InstanceKey } from "../../../src/state/registry/model.ts";
-import { anEnvelope, Harness } from "../machine/harness.ts";
+import { Harness } from "../machine/harness.ts";
 import { checked, tcpCheck, ttlCheck } from "../../support/checks.ts";
 import { aKey, register } from "../../support/commands.ts";
 
@@ -187,31 +187,56 @@ test.for<[string, number, Register, Partial<Envelope>, string[]]>([
   expect(harness.ids()).toEqual(left);
 });
 
+/** `a` and `m` share a port with `t` and `l`, and are held in a cut of the probes. The lease of `l` has expired since. */
+function heldProbes(): Harness {
+  const harness = new Harness();
+  const probed = [onMachine("a", [tcpCheck()]), onMachine("m", [tcpCheck()], "management")];
+  const leased = { ...register("l", { host, port: 80, ttlMs: 10_000 }), service: "leased" };
+  for (const one of [...probed, onMachine("t", [ttlCheck("ttl", hour)], "jobs"), leased])
+    harness.ok(one, { by: "shop" });
+  for (const key of probed) tell(harness, key, "tcp", "passing");
+  harness.pass(1_000);
+  const span = { since: harness.now, lastAt: harness.now, namespace: "default" };
+  harness.ok({ kind: "noteTrouble", cause: "probes", member: "n1", span });
+  for (const key of probed) tell(harness, key, "tcp", "silent");
+  harness.pass(20_000);
+  expect([harness.find(aKey("a")).held?.cause, harness.ids("leased")]).toEqual(["probes", []]);
+  return harness;
+}
+
 test.for<[string, Register, Partial<Envelope>, string[]]>([
   ["goes at once for another team's program on that machine", payments, { by: "pay", ...fromTheMachine }, []],
-  ["stays if another team only names its address", payments, { by: "pay", ...elsewhere }, ["a"]],
-  ["stays while a neighbour with a TTL check returns", onMachine("t2", [], "jobs"), { by: "shop" }, ["a"]],
-  ["stays while its process returns under new ids", onMachine("m2", [], "management"), { by: "shop" }, ["a"]],
+  ["goes at once for a registration with its own token", payments, { by: "shop", ...elsewhere }, []],
+  ["only fails its check if another team names its address", payments, { by: "pay", ...elsewhere }, ["down"]],
+  ["stays while a neighbour with a TTL check returns", onMachine("t2", [], "jobs"), { by: "shop" }, ["up"]],
+  [
+    "stays while its process returns under new ids",
+    onMachine("m2", [], "management"),
+    { by: "shop" },
+    ["up"],
+  ],
+  ["stays while a neighbour that has expired returns", onMachine("l", [], "leased"), { by: "shop" }, ["up"]],
+  [
+    "stays while that neighbour returns under a new id",
+    onMachine("l2", [], "leased"),
+    { by: "shop" },
+    ["up"],
+  ],
 ])("a probed service that is held %s", ([, arrival, sender, left]) => {
-  const harness = new Harness();
-  for (const one of [
-    onMachine("a", [tcpCheck()]),
-    onMachine("m", [tcpCheck()], "management"),
-    onMachine("t", [ttlCheck("ttl", hour)], "jobs"),
-  ])
-    harness.ok(one, { by: "shop" });
-  const hold = { cause: "probes", member: null, heardAt: 0, until: minute, locksUntil: minute } as const;
-  for (const key of [aKey("a"), aKey("m", "management")]) {
-    tell(harness, key, "tcp", "passing");
-    const reports = [{ ...key, incarnation: null, check: "tcp", outcome: "silent", output: "" } as const];
-    harness.entry(anEnvelope({ kind: "reportChecks", reports, voters: ["n1"] }));
-    const marks = [{ incarnation: harness.find(key).incarnation, dueAt: harness.now, hold }];
-    harness.entry(anEnvelope({ kind: "expire", decisions: { ends: [], marks } }));
-  }
-  expect(harness.find(aKey("a")).held).not.toBeNull();
-  harness.restart();
+  const harness = heldProbes();
   harness.ok(arrival, sender);
-  expect(harness.ids()).toEqual(left);
+  harness.pass(100);
+  const listed = harness.registry.instancesOn(host).filter(({ id }) => id === "a");
+  expect(listed.map(statusOf)).toEqual(left);
+});
+
+test("the history of a held service that was removed names the program that has its address", () => {
+  const harness = heldProbes();
+  harness.restart();
+  harness.ok(payments, { by: "shop" });
+  harness.pass(100);
+  const [last] = harness.registry.history("default", "web", { id: "a", beforeRevision: null, limit: 1 });
+  expect(last).toMatchObject({ type: "expired", reason: "its address went to payments/p" });
 });
 
 test("a service that is held for its TTL check stays at a taken address while a member reaches its probe", () => {
@@ -226,6 +251,7 @@ test("a service that is held for its TTL check stays at a taken address while a 
   harness.pass(2_000);
   expect(harness.find(aKey("a")).held?.cause).toBe("slow");
   harness.ok(payments);
+  harness.pass(100);
   expect(harness.ids()).toEqual(["a"]);
 });
 

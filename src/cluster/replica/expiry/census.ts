@@ -165,8 +165,13 @@ export class Census {
    * Until when another connection that the member lost in this failure may be expected; -Infinity if none is back. The
    * longer a storm of reconnects has lasted, the longer it may stall: members are overloaded, and clients back off.
    */
-  nextReturnBy({ member, since, lastAt }: TroubleSpan, namespace: string): number {
-    return once(this.#returns, `${namespace} ${member} ${lastAt}`, () => {
+  nextReturnBy(failure: TroubleSpan, namespace: string): number {
+    // A storm delays the clients of every namespace. But the cluster's sample may have none of a small one.
+    return Math.max(this.#nextReturnIn(null, failure), this.#nextReturnIn(namespace, failure));
+  }
+
+  #nextReturnIn(namespace: string | null, { member, since, lastAt }: TroubleSpan): number {
+    return once(this.#returns, `${namespace ?? ""} ${member} ${lastAt}`, () => {
       const returns = this.#sampleOf(namespace, false).flatMap(({ isConnection, lastSilence }) =>
         isConnection && lastSilence?.member === member && lastSilence.heardAt <= lastAt
           ? lastSilence.endedAt
@@ -179,8 +184,9 @@ export class Census {
     });
   }
 
-  #sampleOf(namespace: string, byChecks: boolean): readonly Provider[] {
-    return this.#peersOf(`${namespace} ${byChecks}`, () =>
+  /** Null for the whole cluster. */
+  #sampleOf(namespace: string | null, byChecks: boolean): readonly Provider[] {
+    return this.#peersOf(`${namespace ?? ""} ${byChecks}`, () =>
       this.#view.sample(namespace, sampleSize, byChecks).filter(({ speaksFor }) => speaksFor === "machine"),
     );
   }

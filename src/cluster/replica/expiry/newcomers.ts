@@ -27,28 +27,40 @@ export class Newcomers {
 
   /** A node is lost if any of its services is. */
   haveTakenAddressOf({ instance }: Provider, silence: Silence): boolean {
-    return this.#view.withThoseOnIt(instance).some((one) => this.#haveTaken(one, silence));
+    return this.#view.withThoseOnIt(instance).some((one) => this.#at(one, silence) !== undefined);
+  }
+
+  /** The provider of another service that removes this instance, because its probe would pass against the new program. */
+  replacing({ instance }: Provider, silence: Silence): Instance | undefined {
+    const newcomer = instance.hasLease ? undefined : this.#at(instance, silence);
+    if (newcomer === undefined || isSameService(newcomer, instance)) return undefined;
+    return this.#view.mayReplace(newcomer, instance) ? newcomer : undefined;
   }
 
   /**
    * A process that returns under new ids replaces only its instances of the same service. So its other services on that
    * port stay until they return too.
    */
-  #haveTaken(instance: Instance, silence: Silence): boolean {
-    if (instance.declared.port === 0) return false;
+  #at(instance: Instance, silence: Silence): Instance | undefined {
+    if (instance.declared.port === 0) return undefined;
     const address = addressOf(instance.declared);
-    return (this.#byAddress.get(address) ?? []).some((other) => {
+    const found = (this.#byAddress.get(address) ?? []).find((other) => {
       const { namespace, service, incarnation } = other.instance;
       const isNewer = incarnation > instance.incarnation && other.heardSince >= silence.heardAt;
       if (!isNewer || other.heardAt <= silence.missedAt) return false;
-      if (namespace === instance.namespace && service === instance.service) return true;
+      if (isSameService(other.instance, instance)) return true;
       const siblings = once(this.#siblings, joinNames(namespace, service), () =>
         byAddress(this.#view.siblings(other.instance, false)),
       );
       const wasThere = siblings.get(address)!.some((one) => one.instance.incarnation < incarnation);
       return other.lastSilence === null && !wasThere;
     });
+    return found?.instance;
   }
+}
+
+function isSameService(left: Instance, right: Instance): boolean {
+  return left.namespace === right.namespace && left.service === right.service;
 }
 
 function byAddress(providers: readonly Provider[]): ReadonlyMap<string, readonly Provider[]> {

@@ -66,7 +66,7 @@ class Rule {
   /** By service: the expiries of this evaluation, which its window does not have yet. */
   readonly #expiries = new Map<string, number>();
   readonly #awaitedMs = new Map<string, number>();
-  #newcomers: Newcomers | null = null;
+  #foundNewcomers: Newcomers | null = null;
   #namespacesWithMarks: ReadonlySet<string> | null = null;
 
   constructor(view: ExpiryView, now: number, { troubles = view.troubles, breaks, wallMs, number }: Extras) {
@@ -122,6 +122,11 @@ class Rule {
     });
     const holds = cases.map((one) => this.#holdOf(one));
     const kept = holds.filter((hold) => hold !== null);
+    const { provider, silence } = cases[0]!;
+    if (wait.kind === "probe" && kept.length === 0 && ownHold(provider.instance) !== null) {
+      const newcomer = this.#newcomers.replacing(provider, silence);
+      if (newcomer !== undefined) return { ...end, replacedBy: newcomer.incarnation };
+    }
     // Protection keeps no key that its protocol would remove.
     const isKept = kept.some(
       ({ cause, locksUntil }) => kind !== "keyLease" || (cause !== "protection" && this.#now < locksUntil),
@@ -147,7 +152,7 @@ class Rule {
     const ofNamespace = this.#forNamespace(one);
     const delay = own.until > ofNamespace.until ? own : ofNamespace;
     const chosen = this.#now < delay.until ? delay : this.#forService(one);
-    if (isLetGo || this.#now >= chosen.until || this.#isAddressTaken(one)) {
+    if (isLetGo || this.#now >= chosen.until || this.#newcomers.haveTakenAddressOf(provider, silence)) {
       const name = joinNames(instance.namespace, instance.service);
       if (isProtectable(one)) this.#expiries.set(name, (this.#expiries.get(name) ?? 0) + 1);
       return null;
@@ -165,12 +170,11 @@ class Rule {
     return hold;
   }
 
-  #isAddressTaken({ provider, silence }: Case): boolean {
-    this.#newcomers ??= new Newcomers(
+  get #newcomers(): Newcomers {
+    return (this.#foundNewcomers ??= new Newcomers(
       this.#view,
       this.#overdue.flatMap(({ providers }) => providers),
-    );
-    return this.#newcomers.haveTakenAddressOf(provider, silence);
+    ));
   }
 
   /** Thousands of connections need longer to move than a few. They keep their time while others are still arriving. */

@@ -15,8 +15,8 @@ import { never, type Registration } from "../data/registration.ts";
 import type { RegistryState } from "../data/registry-state.ts";
 import { RemovedService } from "../data/removed-services.ts";
 import { registryLimits } from "../limits.ts";
-import { isNode, nodeOf, ownHold, type Declaration, type Instance, type InstanceKey } from "../model.ts";
-import { addressOf, endsWithMachine, isOnlySilent, reapingTime, silentMs } from "../silence.ts";
+import { isNode, nodeOf, type Declaration, type Instance, type InstanceKey } from "../model.ts";
+import { addressOf, endsWithMachine, isOnlySilent, mayReplace, reapingTime, silentMs } from "../silence.ts";
 import { nameCheck } from "../status.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
 import { expireCheck, setDeadlines } from "./checks.ts";
@@ -36,12 +36,15 @@ export function noteArrival(context: Context, command: Register): void {
   if (record !== null) abandonChecks(context, record);
   claimAddress(context, command, declared);
 
-  const dead = state.byDeadAddress
-    .on(addressOf(declared))
-    .filter((one) => isReplaced(context, one, command, node));
-  const reason = `its address went to ${command.service}/${command.id}`;
+  const dead = state.byDeadAddress.on(addressOf(declared)).filter((one) => isReplaced(context, one, command));
   for (const registration of oldestOf(dead, registryLimits.followersPerEntry))
-    removeInstance(context, registration, "expired", { type: "expired", reason, mayReturn: false });
+    removeReplaced(context, registration, command);
+}
+
+/** Its probe would pass against the new program, and make it up again. */
+export function removeReplaced(context: Context, registration: Registration, by: InstanceKey): void {
+  const reason = `its address went to ${by.service}/${by.id}`;
+  removeInstance(context, registration, "expired", { type: "expired", reason, mayReturn: false });
 }
 
 /** Before an instance gets this address: removed services with its id or at its address will not return. */
@@ -52,7 +55,7 @@ export function claimAddress(context: Context, key: InstanceKey, declared: Decla
   if (own !== null) removedServices.forget(own);
   if (wasThere(own ?? catalog.find(key), declared)) return;
   for (const removed of removedServices.at(declared))
-    if (mayReplace(context, removed)) removedServices.forget(removed);
+    if (maySenderReplace(context, removed)) removedServices.forget(removed);
 }
 
 type Owned = Pick<Registration, "instance" | "owner">;
@@ -62,11 +65,8 @@ function wasThere(before: Owned | null, declared: Declaration): boolean {
   return before !== null && addressOf(before.instance.declared) === addressOf(declared);
 }
 
-/** Another token must send its request from that machine, or it could remove whatever is down. */
-function mayReplace({ state, envelope }: Context, { instance, owner }: Owned): boolean {
-  const from = envelope.origin?.address;
-  const isThere = from === instance.declared.host || from === instance.node;
-  return owner === null || owner === state.ownerFor(envelope) || isThere;
+function maySenderReplace({ state, envelope }: Context, dead: Owned): boolean {
+  return mayReplace(dead, state.ownerFor(envelope), envelope.origin?.address);
 }
 
 /** From now on, the node's silent checks apply only to the instances that are there already. */
@@ -85,37 +85,14 @@ function abandonChecks(context: Context, record: Registration): void {
   changeInstance(context, record, { checks }, { type: "check", reason });
 }
 
-function isReplaced(context: Context, dead: Registration, command: Register, node: string | null): boolean {
+function isReplaced(context: Context, dead: Registration, command: Register): boolean {
   const { state } = context;
   const { instance } = dead;
   if (instance.namespace === command.namespace && instance.service === command.service) return false;
-  if (wasThere(state.catalog.find(command), command.declared) || !mayReplace(context, dead)) return false;
-  if (hasHeldProbe(dead, state.now)) return !isReturn(state, command, node);
+  if (wasThere(state.catalog.find(command), command.declared) || !maySenderReplace(context, dead))
+    return false;
   return silentChecks(dead, state.now, registryLimits.deadAfterMs).some(({ definition }) =>
     isProbe(definition),
-  );
-}
-
-/** Its probe would have failed by now, were it not held. */
-function hasHeldProbe({ instance, checkDeadlines }: Registration, now: number): boolean {
-  const isOverdue = ({ definition }: Check, i: number): boolean =>
-    isProbe(definition) && checkDeadlines[i]! <= now;
-  return ownHold(instance) !== null && instance.checks.some(isOverdue);
-}
-
-/** A process that returns under new ids registers its services one by one, and finds the old ones at its address. */
-function isReturn(
-  state: RegistryState,
-  { namespace, service, declared }: Register,
-  node: string | null,
-): boolean {
-  const near =
-    node === null
-      ? [...(state.catalog.service(namespace, service)?.registrations() ?? [])]
-      : state.byNode.on(node);
-  return near.some(
-    (one) =>
-      one.instance.namespace === namespace && one.instance.service === service && wasThere(one, declared),
   );
 }
 

@@ -67,6 +67,10 @@ function takeOver({ state, envelope }: Context, present: Registration): void {
   state.changed.put(present);
 }
 
+function noteSender({ state, envelope: { origin } }: Context, registration: Registration): void {
+  if (origin !== undefined) state.senders.set(registration, origin.address);
+}
+
 function registered(
   { instance }: Registration,
   what: { readonly created: boolean; readonly changed: boolean },
@@ -164,6 +168,7 @@ export function registerNew(
   );
   registration.heardAt = registration.heardSince = state.now;
   registration.owner = returning ? returning.owner : state.ownerFor(envelope);
+  noteSender(context, registration);
   if (retained?.override) registration.overrideOwner = retained.owner;
   service.add(registration);
   state.index(registration);
@@ -188,6 +193,7 @@ function replace(
   const isTakeover = present.instance.session !== session;
   const reason = isTakeover ? "registered by another session" : "registered with another declaration";
   noteRegistration(context.state, present, declared);
+  noteSender(context, present);
   // The connection belonged to the old incarnation.
   present.connection = 0;
   context.state.leases.release(present);

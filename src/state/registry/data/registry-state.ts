@@ -35,6 +35,8 @@ export class RegistryState extends SharedState {
   readonly holds = new Holds();
   /** See `hearing.ts`. */
   readonly departures = new Map<string, Departure>();
+  /** The addresses from which instances were registered, if their commands say. Like `departures`, for the leader only. */
+  readonly senders = new WeakMap<Registration, string>();
   readonly backlog = new Backlog(this.changed);
 
   index(registration: Registration): void {
