@@ -1,4 +1,4 @@
-import { rmSync, symlinkSync } from "node:fs";
+import { rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { peerSecretsIn } from "../../src/base/config/read-file.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
@@ -6,7 +6,7 @@ import type { HttpPeerNetwork } from "../../src/cluster/transport/http-peer-netw
 import { PeerSecret } from "../../src/member/peer-secret.ts";
 import { folderWith } from "../agent/folder.ts";
 
-test("a peer secret that cannot be read is logged once, and one that was deleted is not", async () => {
+function watchedSecret() {
   const secret = "s".repeat(32);
   const path = `${folderWith({ secret })}/secret`;
   const [used, errors] = [[] as unknown[], [] as string[]];
@@ -18,6 +18,11 @@ test("a peer secret that cannot be read is logged once, and one that was deleted
     network as unknown as HttpPeerNetwork,
     logger,
   );
+  return { secret, path, file, used, errors };
+}
+
+test("a peer secret that cannot be read is logged once, and one that was deleted is not", async () => {
+  const { path, file, used, errors } = watchedSecret();
   rmSync(path);
   await file.reload();
   expect(errors).toEqual([]);
@@ -25,4 +30,18 @@ test("a peer secret that cannot be read is logged once, and one that was deleted
   await file.reload();
   await file.reload();
   expect([errors, used.length]).toEqual([[expect.stringContaining("cannot be used")], 1]);
+});
+
+test("a peer secret that becomes unreadable a second time is logged again", async () => {
+  const { secret, path, file, errors } = watchedSecret();
+  await file.reload();
+  for (const count of [1, 2]) {
+    rmSync(path);
+    symlinkSync(path, path);
+    await file.reload();
+    rmSync(path);
+    writeFileSync(path, secret);
+    await file.reload();
+    expect(errors).toHaveLength(count);
+  }
 });
