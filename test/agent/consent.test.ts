@@ -260,6 +260,35 @@ test("a check whose new type the members refuse still takes its service down", a
   expect(statuses()).toEqual(["file up", "shop-web down"]);
 });
 
+test.for([
+  ["keep", web.Check],
+  ["replace", { TCP: "localhost:1", Interval: "1h" }],
+] as const)("a failed check does not wait behind a line of refused changes that %s it", async ([, Check]) => {
+  const { put, secrets, limit, statuses, member, sent } = await site();
+  await put("service/register", secrets.shop, web);
+  limit("shop", { bytes: 1 });
+  sent.length = 0;
+  let triesUntilDown: number | undefined;
+  member.onEvents(() => {
+    if (statuses().includes("shop-web down"))
+      triesUntilDown ??= sent.filter((path) => path === "/v1/rollcall/service/m1").length;
+  });
+  const larger = { ...web, Meta: { more: "x".repeat(500) }, Check };
+  const line = Array.from({ length: 5 }, () => put("service/register", secrets.shop, larger));
+  const answers = await Promise.all([...line, put("check/fail/service:shop-web", secrets.shop)]);
+  expect(answers).toEqual([403, 403, 403, 403, 403, 200]);
+  expect(triesUntilDown).toBeLessThanOrEqual(1);
+});
+
+test("an accepted check of a new type never gets the result of the check that it replaces", async () => {
+  const { put, secrets, statuses, member } = await site();
+  await put("service/register", secrets.shop, web);
+  const seen = new Set<string>();
+  member.onEvents(() => seen.add(statuses()[1]!));
+  await put("service/register", secrets.shop, { ...web, Check: { TCP: "localhost:1", Interval: "1h" } });
+  expect([...seen]).toEqual(["shop-web down"]);
+});
+
 test("an agent that restarts at a full quota is no longer counted as stopped", async () => {
   const { limit, restart, node, put, world } = await site();
   limit("machines", { bytes: 1 });

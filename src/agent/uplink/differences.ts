@@ -50,6 +50,8 @@ export interface Attempt {
 
 export class Differences {
   #wanted = new Map<string, Registration>();
+  /** Like `#wanted`, but without the change that waits for the members' consent. */
+  #applied = this.#wanted;
   #listed = new Map<string, Listed>();
   readonly #refused = new Map<string, Refused>();
 
@@ -57,8 +59,10 @@ export class Differences {
     return this.#wanted.values();
   }
 
-  want(snapshot: LocalSnapshot): void {
+  /** `snapshot` includes the proposed change, and `applied` does not. */
+  want(snapshot: LocalSnapshot, applied: LocalSnapshot): void {
     this.#wanted = byKey(registrationsOf(snapshot));
+    this.#applied = applied === snapshot ? this.#wanted : byKey(registrationsOf(applied));
     for (const [key, { registration }] of this.#refused)
       if (!isSameRegistration(registration, this.#wanted.get(key))) this.#refused.delete(key);
   }
@@ -96,12 +100,11 @@ export class Differences {
     return wanted !== undefined && isSameAmendment(wanted, this.#listed.get(keyOf(subject))?.sent);
   }
 
-  /** New results of the checks that the members have; null if there are none. Those of `proposed` wait for the consent. */
-  nextResults(proposed?: Subject): Changes | null {
-    const waiting = proposed && keyOf(proposed);
+  /** New results of the checks that the members have; null if there are none. */
+  nextResults(): Changes | null {
     const news: { check: LocalCheck; results: Listed["results"] }[] = [];
-    for (const [key, { results }] of this.#listed)
-      for (const check of (key === waiting ? [] : this.#wanted.get(key)?.checks) ?? [])
+    for (const [key, { sent, results }] of this.#listed)
+      for (const check of this.#checksToReport(key, sent))
         if (news.length < changesMax && results.has(check.id) && !isSameResult(check, results.get(check.id)))
           news.push({ check, results });
     if (news.length === 0) return null;
@@ -169,6 +172,13 @@ export class Differences {
         return earlier === undefined;
       },
     };
+  }
+
+  /** The members may refuse a proposed check. So the check that it replaces reports until they have the proposal. */
+  #checksToReport(key: string, sent: Registration | null): readonly LocalCheck[] {
+    const [wanted, applied] = [this.#wanted.get(key), this.#applied.get(key)];
+    const isAccepted = wanted !== undefined && wanted !== applied && isSameRegistration(wanted, sent);
+    return (isAccepted ? wanted : applied)?.checks ?? [];
   }
 
   #nextFor(key: string): Refused["next"] {

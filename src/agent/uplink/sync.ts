@@ -162,7 +162,7 @@ export class Sync {
     const differences = this.#differences;
     if (this.#hasLocalChanges) this.#readLocalState();
     if (!node.isClaimed) return this.#claim();
-    const changes = differences.nextResults(this.#proposed?.change.subject) ?? differences.nextRemovals();
+    const changes = differences.nextResults() ?? differences.nextRemovals();
     if (changes !== null)
       return this.#paced(requests.sendForNode("changes", changes.body)).then(() => changes.done());
     if (performance.now() >= this.#compareAtMs) return this.#claim();
@@ -179,10 +179,11 @@ export class Sync {
     const before = this.#proposed?.prepare;
     this.#proposed = this.proposals.first();
     const change = this.#proposed?.change;
-    const snapshot = change?.preview(local.snapshot()) ?? local.snapshot();
+    const applied = local.snapshot();
+    const snapshot = change?.preview(applied) ?? applied;
     this.#hasLocalChanges = false;
     this.#maintenance = snapshot.maintenance?.reason;
-    this.#differences.want(snapshot);
+    this.#differences.want(snapshot, applied);
     this.#tokens.use(this.#differences.wanted);
     if (snapshot.token !== requests.token) [requests.token, this.#compareAtMs] = [snapshot.token, 0];
     // A new proposal is sent to the members, even if they have refused the same before.
