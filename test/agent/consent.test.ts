@@ -289,6 +289,20 @@ test("an accepted check of a new type never gets the result of the check that it
   expect([...seen]).toEqual(["shop-web down"]);
 });
 
+test("a check of the node stays until the members accept the service that takes its id", async () => {
+  const { put, statuses, member } = await site();
+  await put("check/register", "admin", { Name: "disk", TTL: "1h" });
+  const taker = { ...web, Check: { ...web.Check, CheckID: "disk" } };
+  const quota = { kind: "setQuota", scope: "token", name: "admin", instances: null } as const;
+  member.commit({ ...quota, bytes: 1 });
+  expect([await put("service/register", "admin", taker), statuses()]).toEqual([403, ["file down"]]);
+  member.commit({ ...quota, bytes: null });
+  expect([await put("service/register", "admin", taker), statuses()]).toEqual([
+    200,
+    ["file up", "shop-web up"],
+  ]);
+});
+
 test("an agent that restarts at a full quota is no longer counted as stopped", async () => {
   const { limit, restart, node, put, world } = await site();
   limit("machines", { bytes: 1 });

@@ -115,8 +115,11 @@ export class Differences {
     };
   }
 
+  /** A proposal removes nothing before it is applied, because the members may refuse it. */
   nextRemovals(): Changes | null {
-    const gone = [...this.#listed].filter(([key]) => !this.#wanted.has(key)).slice(0, changesMax);
+    const gone = [...this.#listed]
+      .filter(([key]) => !this.#wanted.has(key) && !this.#applied.has(key))
+      .slice(0, changesMax);
     if (gone.length === 0) return null;
     for (const [key, one] of gone) this.#listed.set(key, { ...one, sent: null });
     const ids = (kind: Subject["kind"]): string[] =>
