@@ -230,6 +230,26 @@ test.for<[string, Register, Partial<Envelope>, string[]]>([
   expect(listed.map(statusOf)).toEqual(left);
 });
 
+test("a held service is not removed by a neighbour that registered just before its probe failed", () => {
+  const harness = new Harness();
+  const probed = [onMachine("a", [tcpCheck()]), onMachine("m", [tcpCheck()], "management")];
+  const leased = { ...register("l", { host, port: 80, ttlMs: minute }), service: "leased" };
+  for (const one of [...probed, leased]) harness.ok(one);
+  for (const key of probed) tell(harness, key, "tcp", "passing");
+  harness.pass(1_000);
+  const span = { since: harness.now, lastAt: harness.now, namespace: "default" };
+  harness.ok({ kind: "noteTrouble", cause: "probes", member: "n1", span });
+  for (const key of probed) tell(harness, key, "tcp", "silent");
+  harness.pass(20_000);
+  expect(harness.find(aKey("a")).held?.cause).toBe("probes");
+  // The same declaration only renews.
+  harness.ok(leased);
+  harness.pass(100);
+  expect(harness.ids()).toEqual(["a"]);
+  tell(harness, aKey("a"), "tcp", "passing");
+  expect(statusOf(harness.find(aKey("a")))).toBe("up");
+});
+
 test("the history of a held service that was removed names the program that has its address", () => {
   const harness = heldProbes();
   harness.restart();

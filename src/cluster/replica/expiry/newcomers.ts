@@ -32,8 +32,11 @@ export class Newcomers {
 
   /** The provider of another service that removes this instance, because its probe would pass against the new program. */
   replacing({ instance }: Provider, silence: Silence): Instance | undefined {
-    const newcomer = instance.hasLease ? undefined : this.#at(instance, silence);
-    if (newcomer === undefined || isSameService(newcomer, instance)) return undefined;
+    const found = instance.hasLease ? undefined : this.#at(instance, silence);
+    // A provider that registered before the probe failed may be another service of the same process.
+    if (found === undefined || found.heardSince < silence.missedAt) return undefined;
+    const newcomer = found.instance;
+    if (isSameService(newcomer, instance)) return undefined;
     return this.#view.mayReplace(newcomer, instance) ? newcomer : undefined;
   }
 
@@ -41,10 +44,10 @@ export class Newcomers {
    * A process that returns under new ids replaces only its instances of the same service. So its other services on that
    * port stay until they return too.
    */
-  #at(instance: Instance, silence: Silence): Instance | undefined {
+  #at(instance: Instance, silence: Silence): Provider | undefined {
     if (instance.declared.port === 0) return undefined;
     const address = addressOf(instance.declared);
-    const found = (this.#byAddress.get(address) ?? []).find((other) => {
+    return (this.#byAddress.get(address) ?? []).find((other) => {
       const { namespace, service, incarnation } = other.instance;
       const isNewer = incarnation > instance.incarnation && other.heardSince >= silence.heardAt;
       if (!isNewer || other.heardAt <= silence.missedAt) return false;
@@ -55,7 +58,6 @@ export class Newcomers {
       const wasThere = siblings.get(address)!.some((one) => one.instance.incarnation < incarnation);
       return other.lastSilence === null && !wasThere;
     });
-    return found?.instance;
   }
 }
 
