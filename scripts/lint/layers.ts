@@ -159,6 +159,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "serving/prober",
       "serving/rights.ts",
       "cluster/runtime/node-runtime.ts",
+      "cluster/runtime/wake-ups.ts",
       "state/registry",
       "base",
     ],

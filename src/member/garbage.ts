@@ -1,29 +1,35 @@
 /**
  * Frees the memory that only the start, or a burst of work, has needed. V8 takes minutes to do that by itself. Resident
- * memory 45 s after a start with 100,000 instances: 195 MiB, and 578 MiB without this. After 10,000 registrations it
- * frees about 30 MiB.
+ * memory 45 s after a start with 100,000 instances: 195 MiB, and 578 MiB without this.
  *
- * A collection blocks the member: 0.11 s of processor time for 100,000 instances, 0.17 s for 500,000. So a leader waits
- * until another member leads, and followers take turns.
+ * A calm member shrinks its young generation, which is cheap. A full collection discards optimized code, and blocks the
+ * member: 0.11 s of processor time for 100,000 instances, 0.17 s for 500,000. So it runs after the start, and later only
+ * when much memory is to be won. A leader waits until another member leads, and followers take turns.
  */
 
-import { getHeapStatistics } from "node:v8";
-import { collectGarbage } from "../cluster/runtime/memory.ts";
+import { collectGarbage, collectYoungGarbage, youngGenerationBytes } from "../cluster/runtime/memory.ts";
 
 export const garbageTickMs = 1_000;
 
-/** A start that leaves a larger heap is followed by a collection, even if the member is busy. */
-const largeHeapBytes = 64 * 1024 * 1024;
+const mebibyte = 1024 * 1024;
 
 /**
- * A member is calm when its event loop was busy for less than this in each of the last ticks. The collection also discards
- * optimized code, so that the next burst of writes is a quarter slower. So it waits for longer than the 5 s between the
- * heartbeats of many clients.
+ * A member is calm when its event loop was busy for less than this in each of the last ticks. That is longer than the 5 s
+ * between the heartbeats of many clients.
  */
 export const calm = { busyMs: 100, ticks: 7 };
 
-/** Another collection is worth its pause when the process has grown by this share since the last one. */
-const growthShare = 0.2;
+/** Another full collection is worth its cost when the process has grown by both since the last one. */
+const growth = { share: 0.2, bytes: 64 * mebibyte };
+
+/** For a member that led at its start: about an empty member and that growth. */
+const firstCollectAtBytes = 160 * mebibyte;
+
+/** A smaller young generation is left alone. */
+const largeYoungBytes = 4 * mebibyte;
+
+/** The young generation gets this long to shrink, which may make a full collection needless. */
+export const shrinkingTicks = 3;
 
 interface RunningMember {
   readonly id: string;
@@ -34,9 +40,10 @@ interface RunningMember {
 
 const ownProcess = {
   busyMs: (): number => performance.eventLoopUtilization().active,
-  heapBytes: (): number => getHeapStatistics().used_heap_size,
+  youngBytes: youngGenerationBytes,
   residentBytes: (): number => process.memoryUsage.rss(),
   collect: collectGarbage,
+  collectYoung: collectYoungGarbage,
 };
 
 export class Garbage {
@@ -44,15 +51,13 @@ export class Garbage {
   readonly #process: typeof ownProcess;
   #busyMs = 0;
   #calmTicks = 0;
-  /** Null until the start is over. */
-  #hasStartGarbage: boolean | null;
-  #collectAtBytes = 0;
+  #hasStarted = false;
+  /** The resident memory from which a full collection is worth its cost. */
+  #collectAtBytes = firstCollectAtBytes;
 
-  /** `isNew`: the member had no state to load. */
-  constructor(member: RunningMember, isNew: boolean, process = ownProcess) {
+  constructor(member: RunningMember, process = ownProcess) {
     this.#member = member;
     this.#process = process;
-    this.#hasStartGarbage = isNew ? false : null;
   }
 
   /** To be called every `garbageTickMs`. */
@@ -62,14 +67,21 @@ export class Garbage {
     this.#busyMs = busyMs;
     const { id, isStarting, isLeader, status } = this.#member;
     if (isStarting) return;
-    this.#hasStartGarbage ??= this.#process.heapBytes() > largeHeapBytes;
     const { voters } = status.membership;
-    if (isLeader && voters.length > 1) return;
+    const mayBlock = !isLeader || voters.length === 1;
+    const isStartOver = !this.#hasStarted;
+    this.#hasStarted = true;
+    if (isStartOver && mayBlock) return this.#collect();
+    if (this.#calmTicks < calm.ticks) return;
+    if (this.#process.youngBytes() > largeYoungBytes) this.#process.collectYoung();
     // A burst ends for all members at once. Each waits a tick longer than the one before, so that a quorum keeps working.
-    const isCalm = this.#calmTicks >= calm.ticks + Math.max(0, voters.indexOf(id));
-    if (!this.#hasStartGarbage && !(isCalm && this.#process.residentBytes() >= this.#collectAtBytes)) return;
+    const isOwnTurn = this.#calmTicks >= calm.ticks + shrinkingTicks + Math.max(0, voters.indexOf(id));
+    if (mayBlock && isOwnTurn && this.#process.residentBytes() >= this.#collectAtBytes) this.#collect();
+  }
+
+  #collect(): void {
     this.#process.collect();
-    this.#hasStartGarbage = false;
-    this.#collectAtBytes = this.#process.residentBytes() * (1 + growthShare);
+    const bytes = this.#process.residentBytes();
+    this.#collectAtBytes = bytes + Math.max(growth.bytes, growth.share * bytes);
   }
 }

@@ -29,7 +29,8 @@ import { defaultReplicaSettings, type ReplicaSettings } from "../cluster/replica
 import { loadRegistry } from "../cluster/replica/snapshots/load-registry.ts";
 import { eventLoop } from "../cluster/runtime/event-loop.ts";
 import { oldHeapLimitBytes, ownMemory, ProcessMemoryGauge } from "../cluster/runtime/memory.ts";
-import { every, nodeClock, nodeScheduler } from "../cluster/runtime/node-runtime.ts";
+import { nodeClock, nodeScheduler } from "../cluster/runtime/node-runtime.ts";
+import { every } from "../cluster/runtime/wake-ups.ts";
 import { NodeDiskVolume } from "../cluster/storage/disk/disk-space.ts";
 import { openMemberStorage, type OpenedStorage } from "../cluster/storage/open-member.ts";
 import { StorageRefusal } from "../cluster/storage/refusal.ts";
@@ -352,7 +353,7 @@ export class Member {
     const stopRejoining = every(rejoiningTickMs, () =>
       rejoining.isOver ? stopRejoining() : void rejoining.tick(nodeClock.monotonicMs()),
     );
-    const garbage = new Garbage(replica, isNew);
+    const garbage = new Garbage(replica);
     const stopCollections = every(garbageTickMs, () => garbage.tick());
     const stopChecks = runHealthChecks(replica, {
       networks: this.#config.checkNetworks,

@@ -10,7 +10,7 @@ import type { Logger } from "../base/observability/logger.ts";
 import type { Member } from "../cluster/raft/types.ts";
 import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 
-/** The pause between two calls of `ask`, milliseconds. */
+/** How often `ask` is called, milliseconds. */
 export const peerSecretEveryMs = 2_000;
 
 export class PeerSecret {

@@ -8,7 +8,7 @@ import type { ReadinessCheck } from "../api/types.ts";
 import type { Member } from "../cluster/raft/types.ts";
 import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 
-/** The pause between two calls of `ask`, milliseconds. */
+/** How often `ask` is called, milliseconds. */
 export const wipedPeersEveryMs = 2_000;
 
 export class WipedPeers {

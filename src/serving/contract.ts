@@ -57,8 +57,8 @@ export interface ServingCore extends Core {
   readonly isStopping: boolean;
 
   /**
-   * Runs a job while the member runs, with a pause of `everyMs` before each run. A run that the cluster refuses is
-   * simply retried the next time.
+   * Runs a job every `everyMs` while the member runs, unless its last run is still under way. A run that the cluster
+   * refuses is simply retried the next time.
    */
   every(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void;
   /** The same, only on the leader. Around an election two members may run it at once. */

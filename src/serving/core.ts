@@ -7,7 +7,7 @@ import { anonymousName } from "../base/lib/anonymous.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
-import { sharedDelayMs } from "../cluster/runtime/wake-ups.ts";
+import { every } from "../cluster/runtime/wake-ups.ts";
 import { RecentPause } from "../cluster/runtime/recent-pause.ts";
 import { clientGone, noOutput, type IncomingRequest, type ServedRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
@@ -243,17 +243,18 @@ export class MemberCore implements ServingCore {
   // ------------------------------------------------------------------ jobs
 
   every(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void {
+    let isRunning = false;
     const run = async (): Promise<void> => {
+      if (isRunning || this.#running === null) return;
+      isRunning = true;
       try {
-        if (this.#running !== null) await job(this.own);
+        await job(this.own);
       } catch (error) {
         if (!(error instanceof RollcallError)) this.reportBug(`the job "${name}" failed`, error);
       }
-      if (this.#atStop !== null) timer = runLater();
+      isRunning = false;
     };
-    const runLater = (): NodeJS.Timeout => setTimeout(() => void run(), sharedDelayMs(everyMs)).unref();
-    let timer = runLater();
-    this.onStop(() => clearTimeout(timer));
+    this.onStop(every(everyMs, () => void run()));
   }
 
   whileLeader(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void {

@@ -1,7 +1,7 @@
 /** A running member, with its subscribers. */
 
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
-import { every } from "../cluster/runtime/node-runtime.ts";
+import { every } from "../cluster/runtime/wake-ups.ts";
 import { CatchUp } from "./catch-up.ts";
 import { ConfigurationListeners } from "./configuration-listeners.ts";
 import { Cursor } from "./follow/cursor.ts";
@@ -48,12 +48,12 @@ export class RunningMember {
       subscriptions: this.subscriptions.count,
     }));
     const spreading = new Spreading(core, this.subscriptions);
-    const spreadTimer = setInterval(() => {
+    const stopSpreading = every(spreadEveryMs, () => {
       const reports = member.servingReports();
       core.clients.noteMembers([...reports.keys()]);
       spreading.step(reports);
-    }, spreadEveryMs).unref();
-    this.#stops = [stopEvents, () => clearInterval(spreadTimer), every(checkEveryMs, () => this.#check())];
+    });
+    this.#stops = [stopEvents, stopSpreading, every(checkEveryMs, () => this.#check())];
   }
 
   stop(): void {

@@ -1,20 +1,24 @@
 import { expect, test } from "vitest";
-import { calm, Garbage } from "../../src/member/garbage.ts";
+import { calm, Garbage, shrinkingTicks } from "../../src/member/garbage.ts";
 import { collectGarbage } from "../../src/cluster/runtime/memory.ts";
 
 const [busyMs, calmMs] = [500, 20];
-const longCalm = Array<number>(calm.ticks).fill(calmMs);
+const longCalm = Array<number>(calm.ticks + shrinkingTicks).fill(calmMs);
 
-function started({ id = "n1", voters = ["n1", "n2", "n3"], heapBytes = 30e6, isNew = false }) {
-  const member = { id, isStarting: false, isLeader: false, status: { membership: { voters } } };
-  const own = { busyMs: 0, residentBytes: 100e6, collections: 0 };
-  const garbage = new Garbage(member, isNew, {
+function starting({ id = "n1", voters = ["n1", "n2", "n3"], residentBytes = 100e6, isLeader = false }) {
+  const member = { id, isStarting: false, isLeader, status: { membership: { voters } } };
+  const own = { busyMs: 0, residentBytes, youngBytes: 0, collections: 0 };
+  const garbage = new Garbage(member, {
     busyMs: () => own.busyMs,
-    heapBytes: () => heapBytes,
+    youngBytes: () => own.youngBytes,
     residentBytes: () => own.residentBytes,
     collect: () => void (own.collections += 1),
+    collectYoung: () => {
+      own.residentBytes -= own.youngBytes;
+      own.youngBytes = 0;
+    },
   });
-  /** One tick for each time. Returns the number of collections so far. */
+  /** One tick for each time. Returns the number of full collections so far. */
   const after = (...busyTimes: number[]): number => {
     for (const ms of busyTimes) {
       own.busyMs += ms;
@@ -25,56 +29,63 @@ function started({ id = "n1", voters = ["n1", "n2", "n3"], heapBytes = 30e6, isN
   return { member, own, after };
 }
 
-test("a busy member collects the garbage of a large state once, when the start is over", () => {
-  const { member, after } = started({ heapBytes: 500e6 });
+/** A member after its start, which has then grown by this much. */
+function grown(bytes: number, options: Parameters<typeof starting>[0] = {}) {
+  const one = starting(options);
+  one.after(busyMs);
+  one.own.collections = 0;
+  one.own.residentBytes += bytes;
+  return one;
+}
+
+test("a busy member collects its garbage once, when the start is over", () => {
+  const { member, after } = starting({});
   member.isStarting = true;
   expect(after(...longCalm)).toBe(0);
   member.isStarting = false;
   expect(after(busyMs, busyMs)).toBe(1);
 });
 
-test.each([{ heapBytes: 30e6 }, { heapBytes: 500e6, isNew: true }])(
-  "a member that has loaded little collects only when it is calm: %o",
-  (start) => {
-    const { after } = started(start);
-    expect(after(busyMs, ...longCalm.slice(1), busyMs, ...longCalm.slice(1))).toBe(0);
-    expect(after(calmMs)).toBe(1);
-  },
-);
+test.each([
+  { residentBytes: 100e6, growth: 60e6, collections: 0 },
+  { residentBytes: 100e6, growth: 70e6, collections: 1 },
+  { residentBytes: 1_000e6, growth: 190e6, collections: 0 },
+  { residentBytes: 1_000e6, growth: 210e6, collections: 1 },
+])("a calm member keeps its optimized code unless much memory is to be won: %o", (one) => {
+  expect(grown(one.growth, one).after(...longCalm, ...longCalm)).toBe(one.collections);
+});
 
-test("a calm member collects again only when it has grown by a fifth", () => {
-  const { own, after } = started({});
-  expect(after(...longCalm)).toBe(1);
-  own.residentBytes = 119e6;
-  expect(after(...longCalm)).toBe(1);
-  own.residentBytes = 121e6;
-  expect(after(...longCalm)).toBe(2);
+test("a calm member shrinks its young generation first, even as the leader", () => {
+  for (const isLeader of [false, true]) {
+    const { own, after } = grown(70e6, { isLeader });
+    own.youngBytes = 32e6;
+    expect([after(busyMs), own.youngBytes]).toEqual([0, 32e6]);
+    expect([after(...longCalm), own.youngBytes]).toEqual([0, 0]);
+  }
 });
 
 test("a pause of five seconds between bursts costs no collection", () => {
-  const { after } = started({});
+  const { own, after } = grown(500e6);
+  own.youngBytes = 32e6;
   const pause = Array<number>(5).fill(calmMs);
-  expect(after(busyMs, ...pause, busyMs, ...pause)).toBe(0);
+  expect([after(busyMs, ...pause, busyMs, ...pause), own.youngBytes]).toEqual([0, 32e6]);
 });
 
 test("followers take turns after a burst", () => {
-  const followers = [started({ id: "n2" }), started({ id: "n3" })];
+  const followers = [grown(500e6, { id: "n2" }), grown(500e6, { id: "n3" })];
   expect(followers.map(({ after }) => after(busyMs, ...longCalm, calmMs))).toEqual([1, 0]);
   expect(followers.map(({ after }) => after(calmMs))).toEqual([1, 1]);
 });
 
-test("a leader collects its garbage when another member leads", () => {
-  const { member, after } = started({ heapBytes: 500e6 });
-  member.isLeader = true;
+test("a large leader collects the garbage of its start when another member leads", () => {
+  const { member, after } = starting({ residentBytes: 500e6, isLeader: true });
   expect(after(...longCalm)).toBe(0);
   member.isLeader = false;
-  expect(after(busyMs)).toBe(1);
+  expect(after(calmMs)).toBe(1);
 });
 
 test("the only voter collects its garbage although it leads", () => {
-  const { member, after } = started({ voters: ["n1"] });
-  member.isLeader = true;
-  expect(after(...longCalm)).toBe(1);
+  expect(grown(500e6, { voters: ["n1"], isLeader: true }).after(...longCalm)).toBe(1);
 });
 
 test("a collection frees what is no longer referenced", () => {

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { RollcallError, type ErrorCode } from "../../base/lib/errors.ts";
 import { takeSteps } from "../../base/lib/steps.ts";
 import type { Logger } from "../../base/observability/logger.ts";
-import { every } from "../../cluster/runtime/node-runtime.ts";
+import { every } from "../../cluster/runtime/wake-ups.ts";
 import { allServices } from "../../serving/rights.ts";
 import type { Settings } from "../files/contract.ts";
 import { readInSteps, type Configuration } from "../files/folder.ts";

@@ -162,12 +162,30 @@ function isMajorCollection(entry: PerformanceEntry): boolean {
   return detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
 }
 
-/** Blocks until all garbage is collected and the heap has shrunk. */
+/** Blocks until all garbage is collected and the heap has shrunk. It also discards much of the optimized code. */
 export function collectGarbage(): void {
+  collector()({ type: "major", execution: "sync", flavor: "last-resort" });
+}
+
+/** Takes about a millisecond. V8 then shrinks the young generation, if little was allocated in the last seconds. */
+export function collectYoungGarbage(): void {
+  collector()({ type: "minor", execution: "sync" });
+}
+
+/** The memory that the young generation takes, used or not. */
+export function youngGenerationBytes(): number {
+  return (
+    getHeapSpaceStatistics().find(({ space_name: name }) => name === "new_space")?.physical_space_size ?? 0
+  );
+}
+
+let collect: NodeJS.GCFunction | undefined;
+
+function collector(): NodeJS.GCFunction {
+  if (collect !== undefined) return collect;
   // Only a context that is created after the flag was set has the function.
   setFlagsFromString("--expose-gc");
-  const collect = runInNewContext("gc") as NodeJS.GCFunction;
+  collect = runInNewContext("gc") as NodeJS.GCFunction;
   setFlagsFromString("--no-expose-gc");
-  // The only kind of collection that also shrinks the young generation.
-  collect({ type: "major", execution: "sync", flavor: "last-resort" });
+  return collect;
 }

@@ -1,7 +1,6 @@
 /** The clock and scheduler of a real member. The simulator has its own. */
 
 import type { Clock, Scheduler } from "../replica/ports.ts";
-import { sharedDelayMs } from "./wake-ups.ts";
 
 export const nodeClock: Clock = {
   monotonicMs: () => performance.now(),
@@ -28,22 +27,6 @@ export const nodeScheduler: Scheduler = {
     };
   },
 };
-
-/**
- * Calls `task` every `ms`, after pending socket reads. After a pause it is called once, not once for each
- * missed time. Returns how to stop.
- */
-export function every(ms: number, task: () => void): () => void {
-  let cancel = (): void => {};
-  const next = (): void => {
-    cancel = nodeScheduler.after(sharedDelayMs(ms), () => {
-      next();
-      task();
-    });
-  };
-  next();
-  return () => cancel();
-}
 
 /** Null if `work` takes longer. */
 export async function within<Result>(ms: number, work: Promise<Result>): Promise<Result | null> {

@@ -1,7 +1,8 @@
 /** Starts and stops everything in this folder, for one running member. */
 
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
-import { every, nodeClock, nodeScheduler } from "../../cluster/runtime/node-runtime.ts";
+import { nodeClock, nodeScheduler } from "../../cluster/runtime/node-runtime.ts";
+import { every } from "../../cluster/runtime/wake-ups.ts";
 import { CheckNetworks } from "../../base/net/check-networks.ts";
 import { Migration } from "../../serving/legacy/check-migration.ts";
 import { Prober } from "../../serving/prober/probe.ts";

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { every, nodeScheduler } from "../../../src/cluster/runtime/node-runtime.ts";
+import { nodeScheduler } from "../../../src/cluster/runtime/node-runtime.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -23,18 +23,4 @@ test("a task that is cancelled between being due and running does not run", () =
   cancel();
   vi.advanceTimersByTime(100);
   expect(ran).toEqual([]);
-});
-
-test("a repeated task runs until it is stopped", () => {
-  let calls = 0;
-  const stop = every(50, () => {
-    calls += 1;
-  });
-  vi.advanceTimersByTime(1_000);
-  expect(calls).toBeGreaterThanOrEqual(19);
-  expect(calls).toBeLessThanOrEqual(20);
-  const before = calls;
-  stop();
-  vi.advanceTimersByTime(1_000);
-  expect(calls).toBe(before);
 });

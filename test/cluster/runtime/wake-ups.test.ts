@@ -1,16 +1,39 @@
-import { expect, onTestFinished, test, vi } from "vitest";
-import { every } from "../../../src/cluster/runtime/node-runtime.ts";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { every } from "../../../src/cluster/runtime/wake-ups.ts";
 
-test("periodic jobs that began at different times keep their rates, and wake the process together", () => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+test("a repeated task runs until it is stopped", () => {
+  let calls = 0;
+  const stop = every(50, () => {
+    calls += 1;
+  });
+  vi.advanceTimersByTime(1_000);
+  expect(calls).toBeGreaterThanOrEqual(19);
+  expect(calls).toBeLessThanOrEqual(20);
+  const before = calls;
+  stop();
+  vi.advanceTimersByTime(1_000);
+  expect(calls).toBe(before);
+});
+
+test("periodic jobs that began at different times keep their rates, and wake the process together with one timer", () => {
   let runs: number[] = [];
   for (const ms of [50, 50, 250, 500, 1_000]) {
-    every(ms, () => runs.push(Date.now()));
+    onTestFinished(every(ms, () => runs.push(Date.now())));
     vi.advanceTimersByTime(7);
   }
   vi.advanceTimersByTime(2_000);
   runs = [];
   vi.advanceTimersByTime(1_000);
-  expect([runs.length, new Set(runs).size]).toEqual([20 + 20 + 4 + 2 + 1, 20]);
+  expect([runs.length, new Set(runs).size, vi.getTimerCount()]).toEqual([20 + 20 + 4 + 2 + 1, 20, 1]);
+});
+
+test("a task that another one stops in the same wake-up does not run", () => {
+  const ran: string[] = [];
+  onTestFinished(every(50, () => stop()));
+  const stop = every(50, () => ran.push("stopped task"));
+  vi.advanceTimersByTime(200);
+  expect(ran).toEqual([]);
 });

@@ -30,6 +30,9 @@ import type { SnapshotInstallation } from "../snapshots/snapshot-installation.ts
  */
 const reportValidMs = 300_000;
 
+/** The memory is measured whenever the state has changed its size, and otherwise this often. Milliseconds. */
+const measureEveryMs = 1_000;
+
 /** From this share of the limit on, even the little that a restarting process adds is refused. */
 const exhaustedFrom = 1.1;
 
@@ -66,12 +69,13 @@ export class Capacity {
   /** Once a tick. */
   measure(): void {
     const { self, ports } = this.#options;
-    // A replay and an installation need memory for a moment. The limit leaves room for that.
-    if (ports.memory !== undefined && !this.#driver.isReplaying && !this.#installation.isInProgress) {
-      const { heapBytes: stateBytes } = this.#applier.registry;
-      this.received(self.id, { ...ports.memory.measure(stateBytes), stateBytes });
-    }
     const nowMs = ports.clock.monotonicMs();
+    const { heapBytes: stateBytes } = this.#applier.registry;
+    const last = this.#members.get(self.id);
+    if (last?.report.stateBytes === stateBytes && nowMs - last.atMs < measureEveryMs) return;
+    // A replay and an installation need memory for a moment. The limit leaves room for that.
+    if (ports.memory !== undefined && !this.#driver.isReplaying && !this.#installation.isInProgress)
+      this.received(self.id, { ...ports.memory.measure(stateBytes), stateBytes });
     for (const [id, { atMs }] of this.#members) if (nowMs - atMs > reportValidMs) this.#members.delete(id);
     this.#reportLevel("memory", this.own?.level ?? "ok");
     this.#reportLevel("keys", keyspaceLevel(this.keyspace));
