@@ -19,6 +19,7 @@ import type {
   PeerTlsReport,
   StorageDone,
 } from "../replica/ports.ts";
+import { every } from "../runtime/wake-ups.ts";
 import { Authenticator } from "./authenticator.ts";
 import { bootstrapRoutes, HttpBootstrapClient } from "./bootstrap.ts";
 import { Dialer, Pool, Resolver, type DialTarget } from "./dialer.ts";
@@ -63,7 +64,7 @@ export interface PeerNetworkOptions {
 /** The state between `start` and `stop`. */
 interface Running {
   readonly handler: PeerHandler;
-  readonly heartbeat: NodeJS.Timeout;
+  readonly stopHeartbeats: () => void;
 }
 
 /** How the members see each other, for `/metrics`. */
@@ -174,9 +175,7 @@ export class HttpPeerNetwork implements PeerNetwork {
   start(clusterId: string, handler: PeerHandler): void {
     if (this.#running !== null || this.#isStopped) throw new Error("a peer network can be started once");
     this.#clusterId = clusterId;
-    // One turn later, so that after a pause of this process the sockets are read first.
-    const heartbeat = setInterval(() => setImmediate(() => this.#tick()), this.#limits.linkHeartbeatMs);
-    this.#running = { handler, heartbeat };
+    this.#running = { handler, stopHeartbeats: every(this.#limits.linkHeartbeatMs, () => this.#tick()) };
     this.#connect();
   }
 
@@ -186,7 +185,7 @@ export class HttpPeerNetwork implements PeerNetwork {
    */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    clearInterval(this.#running?.heartbeat);
+    this.#running?.stopHeartbeats();
     this.#running = null;
     for (const link of this.#links.values()) link.close();
     this.#links.clear();
@@ -204,8 +203,9 @@ export class HttpPeerNetwork implements PeerNetwork {
 
   request(to: NodeId, request: PeerRequest, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
     const link = this.#links.get(to);
-    // The other requests are rare, and stay simple.
-    if (request.kind === "propose" && link?.forward(request, timeoutMs, done) === true) return;
+    // During the move to TLS, each health report also tests whether TLS works with that peer.
+    const mustDial = request.kind === "report" && this.#tlsMode === "both";
+    if (!mustDial && link?.ask(request, timeoutMs, done) === true) return;
     const target = link?.target ?? null;
     if (target !== null) return this.#requests.ask(target, request, timeoutMs, done);
     const reason =

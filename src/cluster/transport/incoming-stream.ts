@@ -23,7 +23,7 @@ export interface StreamOwner {
   dialTarget(): DialTarget;
   streamOpened(channel: Channel, responder: Handshake): void;
   /** Throws DecodeError for a frame after which the stream must end. */
-  receive(frame: Buffer): void;
+  receive(frame: Buffer, channel: Channel): void;
   /** An open stream has ended, and not by `stop`. It is being opened again already. */
   streamLost(channel: Channel, reason: string): void;
   streamFailed(channel: Channel, failure: DialFailure): void;
@@ -141,7 +141,7 @@ export class IncomingStream {
       decoder.push(chunk, (frame) => {
         // The frame before may have ended this stream.
         if (this.#openOn(response) === null) return;
-        this.#owner.receive(frame);
+        this.#owner.receive(frame, this.#channel);
         // Not before a frame has arrived: a peer that accepts and closes at once is not dialled without a
         // pause.
         this.#backoff.reset();

@@ -46,7 +46,7 @@ export function messageRoutes(
       if (peer === null) return exchange.refuse(notReady);
       peer.wake();
       try {
-        for (const frame of decodeFrames(body, limits.frameBytesMax)) peer.receive(frame);
+        for (const frame of decodeFrames(body, limits.frameBytesMax)) peer.receive(frame, null);
       } catch (error) {
         if (!(error instanceof DecodeError)) throw error;
         const detail = `a message cannot be read: ${error.message}`;

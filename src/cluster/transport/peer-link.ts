@@ -12,12 +12,12 @@ import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { PeerHandler, PeerOutcome, PeerResponse, PeerRequest } from "../replica/ports.ts";
 import type { Dialer, Pool, DialFailure, DialTarget } from "./dialer.ts";
-import { ForwardedWrites } from "./forwarded-writes.ts";
 import { commonProtocol, type Handshake, type ProtocolRange } from "./handshake.ts";
 import { IncomingStream, type StreamOwner } from "./incoming-stream.ts";
 import type { TransportLimits } from "./limits.ts";
 import { channelOf, channels, OutgoingChannel, type Channel, type ChannelOwner } from "./outgoing-channel.ts";
 import type { Problems } from "./problems.ts";
+import { channelsOfRequests, StreamRequests } from "./stream-requests.ts";
 import { frameHeaderBytes } from "./wire/frames.ts";
 import {
   linkHeartbeatFrame,
@@ -45,7 +45,7 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   readonly #addresses = new PeerAddresses();
   readonly #incoming: Record<Channel, IncomingStream>;
   readonly #outgoing: Record<Channel, OutgoingChannel>;
-  readonly #forwarded: ForwardedWrites;
+  readonly #requests: Record<Channel, StreamRequests>;
   #incarnation: string | null = null;
   /**
    * The incarnation of the process that was last connected. It may be newer than the membership, or a false one while
@@ -70,7 +70,8 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     const outgoing = (channel: Channel): OutgoingChannel => new OutgoingChannel(channel, this, limits);
     this.#incoming = { control: incoming("control"), append: incoming("append") };
     this.#outgoing = { control: outgoing("control"), append: outgoing("append") };
-    this.#forwarded = new ForwardedWrites(limits);
+    const requests = (channel: Channel): StreamRequests => new StreamRequests(channel, limits);
+    this.#requests = { control: requests("control"), append: requests("append") };
   }
 
   /** By the membership; null while only the address is known. */
@@ -136,11 +137,13 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   }
 
   /**
-   * Forwards a write on the streams. Returns false if it must go by HTTP. Otherwise `done` is called exactly once,
-   * never within this call.
+   * Sends a frequent request on the streams. Returns false if it must go by HTTP. Otherwise `done` is called exactly
+   * once, never within this call.
    */
-  forward(request: PeerRequest, timeoutMs: number, done: (outcome: PeerOutcome) => void): boolean {
-    return this.#incoming.append.isOpen && this.#forwarded.ask(request, timeoutMs, done);
+  ask(request: PeerRequest, timeoutMs: number, done: (outcome: PeerOutcome) => void): boolean {
+    const channel = channelsOfRequests[request.kind];
+    if (channel === undefined || !this.#incoming[channel].isOpen) return false;
+    return this.#requests[channel].ask(request, timeoutMs, done);
   }
 
   /** The peer has opened a stream for our messages. */
@@ -150,7 +153,7 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     this.wake();
     this.#outgoing[channel].attach(stream);
     const protocol = commonProtocol(asker.protocol, this.#options.protocol);
-    if (channel === "append") this.#forwarded.attach(stream, protocol);
+    this.#requests[channel].attach(stream, protocol);
     // A heartbeat at once shows the peer that the stream works.
     this.#outgoing[channel].tick(() => this.#heartbeatFrame());
   }
@@ -163,12 +166,17 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     }
   }
 
-  /** Takes one frame, from a stream or a POST. Throws DecodeError. */
-  receive(body: Buffer): void {
+  /** Takes one frame. `channel`: of the stream that has brought it, or null for a POST. Throws DecodeError. */
+  receive(body: Buffer, channel: Channel | null): void {
     const frame = readStreamFrame(body);
     if (frame.kind === "linkHeartbeat") return this.#receiveHeartbeat(frame.heartbeat);
-    if (frame.kind === "request") return this.#handleRequest(frame.number, frame.request);
-    if (frame.kind === "response") return this.#forwarded.onResponse(frame.number, frame.response);
+    if (frame.kind !== "message") {
+      // Only a stream comes from the address that this member has dialled.
+      if (channel === null) throw new DecodeError(`a ${frame.kind} came by POST`);
+      const requests = this.#requests[channel];
+      if (frame.kind === "response") return requests.onResponse(frame.number, frame.response);
+      return this.#handleRequest(frame.request, (response) => requests.respond(frame.number, response));
+    }
     const { message } = frame;
     if (message.from !== this.id || message.to !== this.#options.self) {
       const detail = `a ${message.type} from ${message.from} to ${message.to} came from ${this.id} to ${this.#options.self}`;
@@ -177,9 +185,8 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     this.#options.handler.receive(message);
   }
 
-  #handleRequest(number: number, request: PeerRequest): void {
+  #handleRequest(request: PeerRequest, respond: (response: PeerResponse) => void): void {
     const { limits, handler } = this.#options;
-    const respond = (response: PeerResponse): void => this.#forwarded.respond(number, response);
     // After a pause in which the peer has given up this member, the sockets still hold its old writes.
     const pauseMsMax = limits.silenceHeartbeatsMax * limits.linkHeartbeatMs;
     const wasPaused = performance.now() - this.#tickedAt > pauseMsMax;
@@ -204,8 +211,10 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   }
 
   #stopIncoming(reason: string): void {
-    for (const channel of channels) this.#incoming[channel].stop();
-    this.#forwarded.endAll(reason);
+    for (const channel of channels) {
+      this.#incoming[channel].stop();
+      this.#requests[channel].endAll(reason);
+    }
   }
 
   // ------------------------------------------------------------------ streams from the peer
@@ -231,7 +240,7 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   streamLost(channel: Channel, reason: string): void {
     const { logger, handler } = this.#options;
     logger.debug({ peer: this.id, channel, reason }, "stream from peer ended");
-    if (channel === "append") this.#forwarded.endAll(reason);
+    this.#requests[channel].endAll(reason);
     // The peer is up as long as its heartbeats come, and it repeats lost entries itself.
     if (channel !== "control") return;
     logger.info({ peer: this.id, reason }, "lost connection to peer");

@@ -1,5 +1,6 @@
 /**
- * Requests between members outside of Raft: the client and the route. Most writes are forwarded on a stream instead.
+ * Requests between members outside of Raft: the client and the route. Forwarded writes and health reports usually
+ * take a stream instead.
  */
 
 import { DecodeError } from "../../base/lib/message-pack.ts";

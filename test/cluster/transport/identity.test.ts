@@ -65,9 +65,9 @@ const mismatches: readonly {
   },
   {
     what: "no common protocol version",
-    other: { protocol: { min: 3, max: 4 } },
+    other: { protocol: { min: 4, max: 5 } },
     sentence:
-      "refused by n2 at ADDRESS: it speaks protocol versions 3 to 4, this member 1 to 2: upgrade the older one",
+      "refused by n2 at ADDRESS: it speaks protocol versions 4 to 5, this member 1 to 3: upgrade the older one",
   },
   {
     what: "a member of an older release",

@@ -1,5 +1,5 @@
 /**
- * The frames of a stream between members: a Raft message, a forwarded write or its response, or a link heartbeat that
+ * The frames of a stream between members: a Raft message, a request or its response, or a link heartbeat that
  * keeps the stream alive and measures the round trip.
  */
 

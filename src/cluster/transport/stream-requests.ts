@@ -1,9 +1,9 @@
 /**
- * The writes that a follower forwards to the leader, and their responses. They travel on the streams for log entries,
- * because a request of its own for each batch costs more than the batch.
+ * The frequent requests to one peer, and their responses. They travel on the two streams of one channel, because an HTTP
+ * request for each costs more than its work.
  *
- * What is written here is never dropped from a queue. So only the end of a stream, or of the time, leaves a forwarded
- * batch without a response, and then it may have been applied.
+ * What is written here is never dropped from a queue. So only the end of a stream, or of the time, leaves a request
+ * without a response, and then it may have been applied.
  */
 
 import { randomInt } from "node:crypto";
@@ -11,11 +11,18 @@ import type { ServerResponse } from "node:http";
 import { Bag, type InBag } from "../../base/lib/bag.ts";
 import type { PeerOutcome, PeerResponse, PeerRequest } from "../replica/ports.ts";
 import type { TransportLimits } from "./limits.ts";
+import type { Channel } from "./outgoing-channel.ts";
 import { frameHeaderBytes } from "./wire/frames.ts";
 import { responseFrame, requestFrame } from "./wire/stream-frames.ts";
 
-/** The first version of the protocol with these frames. With an older member, requests of their own are used. */
-const firstProtocol = 2;
+/** A health report must not wait behind log entries, or a member that catches up would look dead. */
+export const channelsOfRequests: Partial<Record<PeerRequest["kind"], Channel>> = {
+  propose: "append",
+  report: "control",
+};
+
+/** The first version of the protocol with requests on each channel. An older member gets HTTP requests. */
+const firstProtocols: Record<Channel, number> = { append: 2, control: 3 };
 
 interface Pending extends InBag {
   readonly number: number;
@@ -23,7 +30,8 @@ interface Pending extends InBag {
   readonly done: (outcome: PeerOutcome) => void;
 }
 
-export class ForwardedWrites {
+export class StreamRequests {
+  readonly #firstProtocol: number;
   readonly #limits: TransportLimits;
   readonly #pending = new Bag<Pending>();
   /** Begins anywhere, so that a late response to an earlier process of this member finds no request here. */
@@ -31,14 +39,15 @@ export class ForwardedWrites {
   /** To the peer; null while there is none, or the peer does not know these frames. */
   #stream: ServerResponse | null = null;
 
-  constructor(limits: TransportLimits) {
+  constructor(channel: Channel, limits: TransportLimits) {
+    this.#firstProtocol = firstProtocols[channel];
     this.#limits = limits;
   }
 
-  /** The peer has opened a stream for log entries. `protocol`: the version that both speak. */
+  /** The peer has opened a stream for this channel. `protocol`: the version that both speak. */
   attach(stream: ServerResponse, protocol: number | null): void {
     this.endAll("it opened another stream");
-    this.#stream = protocol !== null && protocol >= firstProtocol ? stream : null;
+    this.#stream = protocol !== null && protocol >= this.#firstProtocol ? stream : null;
     stream.on("close", () => {
       if (this.#stream !== stream) return;
       this.#stream = null;

@@ -1,4 +1,4 @@
-// Writes that a member forwards travel on the streams, and end as surely as requests of their own.
+// Forwarded writes and health reports travel on the streams, and end as surely as requests of their own.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
@@ -69,6 +69,38 @@ test.each([
   introduce(n1, refusing);
   await eventually("it is connected", () => n1.network.connection("n3").connected);
   expect(await ask(n1, "n3", write())).toMatchObject({ kind: "notSent" });
+});
+
+const report = {
+  kind: "report",
+  report: { writeMs: 1, isSpaceShort: false, lagMs: 2, checkpoints: [] },
+} as const;
+
+test("health reports need no request of their own", async () => {
+  const [n1, n2] = await connected();
+  await eventually(
+    "heartbeats arrive both ways",
+    () => n1.network.connection("n2").connected && n2.network.connection("n1").connected,
+  );
+  n2.handler.onRequest = (_, reply) => reply(report);
+  expect(await ask(n1, "n2", report)).toMatchObject({ kind: "response", response: report });
+});
+
+test.each([
+  { what: "of an older member", versions: [3, 2] },
+  { what: "for an older member", versions: [2, 3] },
+])("the health report $what is a request of its own", async ({ versions }) => {
+  for (const [settings, kind] of [
+    [{}, "response"],
+    [onlyStreams, "notSent"],
+  ] as const) {
+    const [n1, n2] = await Promise.all(
+      versions.map((max, i) => startPeer(`n${i + 1}`, { ...settings, protocol: { min: 1, max } })),
+    );
+    await connect(n1!, n2!);
+    n2!.handler.onRequest = (_, reply) => reply(report);
+    expect(await ask(n1!, "n2", report)).toMatchObject({ kind });
+  }
 });
 
 test("a reply may be larger than a message", async () => {
