@@ -52,6 +52,8 @@ export default defineConfig({
         format: "commonjs",
         // The sources are modules, which are always strict.
         strict: true,
+        // src/cli/code-cache.ts compiles the parts as scripts, which have no `import()`.
+        dynamicImportInCjs: false,
         entryFileNames: "[name].js",
         // src/base/config/package.ts relies on this depth.
         chunkFileNames: "parts/[name]-[hash].js",

@@ -14,7 +14,7 @@ COPY package.json package-lock.json ./
 COPY scripts/node/package.json scripts/node/
 RUN npm ci --ignore-scripts --no-audit --no-fund --workspaces=false
 COPY tsconfig.json ./
-COPY scripts/vite.program.config.ts scripts/vite.config.ts scripts/sbom.ts scripts/
+COPY scripts/vite.program.config.ts scripts/vite.config.ts scripts/fill-code-cache.ts scripts/sbom.ts scripts/
 COPY scripts/lib/licences.ts scripts/lib/manual.ts scripts/lib/
 COPY src src
 RUN npm run build && node scripts/sbom.ts "$(node --print process.versions.node)" > dist/sbom.cdx.json

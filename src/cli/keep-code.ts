@@ -9,11 +9,13 @@ import { createRequire, Module } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { packageRoot } from "../base/config/package.ts";
+import type { CodeCache } from "./code-cache.ts";
 
 /** Node's types leave out `_compile`. Tools that load code from memory, such as Babel's, all rely on it. */
 type CompilingModule = Module & { readonly _compile: (code: string, file: string) => void };
 
-export function keepCode(): void {
+/** `cache`: compiles the parts in place of Node. */
+export function keepCode(cache: CodeCache | null): void {
   const folder = fileURLToPath(new URL("dist/cli/", packageRoot));
   const packed = openSync(join(folder, "parts.json.gz"), "r");
   let parts: Readonly<Record<string, string>> | undefined;
@@ -26,19 +28,31 @@ export function keepCode(): void {
     const file = join(this.path, id);
     if (file in loaded) return loaded[file]?.exports;
     // A name contains the hash of the content. So a file that the upgrade has left is still the right one.
-    if (existsSync(file)) return fromDisk.call(this, id);
-
-    parts ??= unpack(packed);
-    const code = parts[id];
+    const isOnDisk = existsSync(file);
+    if (isOnDisk && cache !== null) {
+      const run = cache.compile(file, readFileSync(file));
+      const part = newPart(file, this);
+      run.call(
+        part.exports,
+        part.exports,
+        (other: string): unknown => part.require(other),
+        part,
+        file,
+        part.path,
+      );
+      return part.exports;
+    }
+    const code = isOnDisk ? undefined : (parts ??= unpack(packed))[id];
     if (code === undefined) return fromDisk.call(this, id);
-    const part = Object.assign(new Module(file, this) as CompilingModule, {
-      filename: file,
-      paths: this.paths,
-    });
-    loaded[file] = part;
+    const part = newPart(file, this);
     part._compile(code, file);
     return part.exports;
   };
+
+  function newPart(file: string, parent: Module): CompilingModule {
+    const part = new Module(file, parent) as CompilingModule;
+    return (loaded[file] = Object.assign(part, { filename: file, paths: parent.paths }));
+  }
 }
 
 /** The code of each part, by the name with which the others require it. */

@@ -4,6 +4,8 @@
  * far as the sentence about its version.
  */
 
+import type { CodeCache } from "./code-cache.ts";
+
 /** The same as `engines` in package.json. */
 const oldestNode = [22, 12] as const;
 /** The exit status that a shell reports for SIGPIPE. */
@@ -23,8 +25,9 @@ async function main(): Promise<void> {
 
   // The members of `dev` get the settings from this process. A link, too, runs for long and reads from the network.
   const [command = "", action] = process.argv.slice(2);
+  let cache: CodeCache | null = null;
   if (["serve", "dev"].includes(command) || (/^links?$/.test(command) && action === "run"))
-    (await import("./member-process.ts")).useMemberSettings();
+    (await import("./member-process.ts")).useMemberSettings(() => cache?.save());
   if (command === "agent") (await import("./member-process.ts")).useAgentSettings();
   // A reload must not end a member that is still loading its code. It will read its certificates and tokens anyway.
   if (["serve", "agent"].includes(command) && !process.stdout.isTTY) process.on("SIGHUP", () => {});
@@ -41,7 +44,12 @@ async function main(): Promise<void> {
   process.stderr.on("error", () => {});
 
   // A checkout runs its sources, whose names do not change.
-  if (import.meta.url.endsWith(".js")) (await import("./keep-code.ts")).keepCode();
+  if (import.meta.url.endsWith(".js")) {
+    // Only Node's own loader reads source maps.
+    if (command === "serve" && !process.sourceMapsEnabled)
+      cache = new (await import("./code-cache.ts")).CodeCache();
+    (await import("./keep-code.ts")).keepCode(cache);
+  }
 
   const { run } = await import("./program.ts");
   const status = await run(process.argv.slice(2));

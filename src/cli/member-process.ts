@@ -2,8 +2,9 @@
 
 /** Both read bytes from the network, so they run without __proto__, eval and the debugger. */
 const guards = ["--disable-proto=delete", "--disable-sigusr1"];
+const noEval = "disallow-code-generation-from-strings";
 // Node's older reader of CommonJS packages needs eval.
-if ("merve" in process.versions) guards.push("--disallow-code-generation-from-strings");
+if ("merve" in process.versions) guards.push(`--${noEval}`);
 
 /**
  * New objects get half of the room that Node gives them: this saves memory at the same speed. With a quarter,
@@ -30,13 +31,37 @@ const threads = { UV_THREADPOOL_SIZE: "32" };
  */
 export const earlyOptimization = "--invocation-count-for-turbofan=1000";
 
+/** By this time a member has loaded its code, and has run what a start needs. Milliseconds. */
+const startMs = 3_000;
+
 /**
  * Starts this program again with these settings, as the same process, unless it has them. Windows and Node before 22.15
- * cannot do that, and run it without them. Only the option of V8 needs no new start.
+ * cannot do that, and run it without them.
+ *
+ * V8 rejects code that was compiled with other flags, even that of Node's own modules. So the flags that it compares have
+ * their defaults during the start. `afterStart` is called before they change.
  */
-export function useMemberSettings(): void {
+export function useMemberSettings(afterStart = (): void => {}): void {
   restartWith(flags, { ...environment, ...threads });
-  process.getBuiltinModule("node:v8").setFlagsFromString(earlyOptimization);
+  keepTicksQuick();
+  const { setFlagsFromString } = process.getBuiltinModule("node:v8");
+  const hasNoEval = process.execArgv.includes(`--${noEval}`);
+  // V8 reads this flag when it creates a context. So eval stays forbidden in the one that runs the program.
+  if (hasNoEval) setFlagsFromString(`--no-${noEval}`);
+  setTimeout(() => {
+    afterStart();
+    if (hasNoEval) setFlagsFromString(`--${noEval}`);
+    setFlagsFromString(earlyOptimization);
+  }, startMs).unref();
+}
+
+/**
+ * A collection that finds no pending `process.nextTick` drops the hidden class of its objects. Each later call then takes
+ * 2.2 µs instead of 0.6, and Node makes several for each request and each write to a socket. So one object stays.
+ */
+function keepTicksQuick(): void {
+  const { executionAsyncResource } = process.getBuiltinModule("node:async_hooks");
+  process.nextTick(() => Reflect.set(process, Symbol("kept tick"), executionAsyncResource()));
 }
 
 /** An agent is mostly idle, and runs on every machine. So it trades speed for memory: `./scripts/bench agent`. */

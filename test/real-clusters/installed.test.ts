@@ -9,6 +9,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
@@ -23,6 +24,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { gatewaysWithPort } from "../../src/base/config/gateways.ts";
+import { cacheSuffix } from "../../src/cli/code-cache.ts";
 import { releases } from "../release/releases.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
@@ -126,6 +128,29 @@ test("a cluster starts, is used with the command and the client, and starts agai
     cluster.signal("SIGINT");
     expect(await cluster.ended()).toBe(0);
   }
+});
+
+test("the package brings a code cache that its members accept", async () => {
+  const parts = join(installed, "dist/cli/parts");
+  const largest = readdirSync(parts)
+    .filter((name) => name.endsWith(".js"))
+    .reduce((left, right) =>
+      statSync(join(parts, left)).size > statSync(join(parts, right)).size ? left : right,
+    );
+  // A member writes the missing files together, and with them those that V8 has rejected.
+  const missing = readdirSync(parts).find(
+    (name) => name.startsWith("open-member") && name.endsWith(cacheSuffix),
+  )!;
+  const { ino } = statSync(join(parts, largest + cacheSuffix));
+  rmSync(join(parts, missing));
+  const base = await freePortRun([1, 101]);
+  const rollcall = join(app, "node_modules/.bin/rollcall");
+  const cluster = new ShellProcess(`${rollcall} dev --members 1 --data ${app}/cached --port ${base}`);
+  await cluster.printed("Ctrl-C stops");
+  await waitFor(() => existsSync(join(parts, missing)), { what: "the member has written its cache" });
+  cluster.signal("SIGINT");
+  expect(await cluster.ended()).toBe(0);
+  expect(statSync(join(parts, largest + cacheSuffix)).ino).toBe(ino);
 });
 
 test("the manual's command installs it globally from a git URL, and a member starts", async () => {
