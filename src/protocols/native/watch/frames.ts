@@ -94,6 +94,19 @@ export function syncFrame(format: WatchFormat, revision: number, staleMs: number
   return Buffer.from(frame(format, { type: "sync", revision, staleMs, loads }));
 }
 
+/** `syncFrame` for many streams: each revision is encoded once. */
+export function syncFrames(
+  format: WatchFormat,
+  staleMs: number,
+  loads?: Loads,
+): (revision: number) => Buffer {
+  const frames = new Map<number, Buffer>();
+  return (revision) => {
+    if (!frames.has(revision)) frames.set(revision, syncFrame(format, revision, staleMs, loads));
+    return frames.get(revision)!;
+  };
+}
+
 /** The last event of a member that stops: the client should connect to another one after this time. */
 export function goawayFrame(format: WatchFormat, revision: number, reconnectInMs: number): Buffer {
   const retry = format === "sse" ? `retry: ${reconnectInMs}\n` : "";

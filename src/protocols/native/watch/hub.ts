@@ -7,7 +7,7 @@ import type { ServerResponse } from "node:http";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ServiceEvent } from "../../../state/registry/commands.ts";
 import { selectionOf, type WatchFilter } from "./filter.ts";
-import { goawayFrame, RecentFrames, syncFrame, type WatchFormat } from "./frames.ts";
+import { goawayFrame, RecentFrames, syncFrame, syncFrames, type WatchFormat } from "./frames.ts";
 import { loadsFor } from "./loads.ts";
 import { Snapshot } from "./snapshot.ts";
 import { WatchStream, type Delivery, type StreamSource } from "./stream.ts";
@@ -111,28 +111,28 @@ export class WatchHub {
     await nextTurn();
     const nowMs = performance.now();
     const staleMs = this.#own.member.staleMs();
+    const { view } = this.#own;
+    // Nearly all audiences have no loads, and share their frames.
+    const shared = { sse: syncFrames("sse", staleMs), ndjson: syncFrames("ndjson", staleMs) };
+    const silent: WatchStream[] = [];
     let written = 0;
     for (const audience of this.#audiences.values()) {
       audience.snapshot = null;
-      const loads = loadsFor(this.#own.view, audience.filter);
-      const frames = new Map<number, Buffer>();
-      const frameAt = (revision: number): Buffer => {
-        if (!frames.has(revision)) frames.set(revision, syncFrame(audience.format, revision, staleMs, loads));
-        return frames.get(revision)!;
-      };
+      const loads = loadsFor(view, audience.filter);
+      const frameAt =
+        loads === undefined ? shared[audience.format] : syncFrames(audience.format, staleMs, loads);
       for (const [stream, { deliveredRevision }] of audience.streams) {
         stream.sync(frameAt, deliveredRevision());
         stream.checkProgress(nowMs);
+        if (stream.unreadBytes > 0) silent.push(stream);
         written += 1;
         if (written % streamsPerTurn === 0) await nextTurn();
       }
     }
-    this.#disconnectSilent();
+    this.#disconnectSilent(silent);
   }
 
-  #disconnectSilent(): void {
-    const all = this.#audiences.values().flatMap(({ streams }) => streams.keys());
-    const silent = all.filter(({ unreadBytes }) => unreadBytes > 0).toArray();
+  #disconnectSilent(silent: readonly WatchStream[]): void {
     let bytes = silent.reduce((sum, { unreadBytes }) => sum + unreadBytes, 0);
     if (bytes <= this.#limits.unreadBytesMax) return;
     for (const stream of silent.toSorted((a, b) => a.stalledSinceMs - b.stalledSinceMs)) {

@@ -13,6 +13,7 @@
  */
 
 import type { ServerResponse } from "node:http";
+import { writeChunk } from "../../../base/net/write-chunk.ts";
 import type { RegistryEvent } from "../../../state/machine/commands.ts";
 import type { EventsSince } from "../../../state/machine/view.ts";
 import type { WatchLimits } from "../../../serving/limits.ts";
@@ -140,12 +141,14 @@ export class WatchStream {
     return this.#flushed >= mark || this.#response.destroyed;
   }
 
-  #write(bytes: Buffer): boolean {
+  #write(bytes: Buffer): void {
     this.#writes += 1;
-    return this.#response.write(bytes, () => {
-      this.#flushed += 1;
-    });
+    writeChunk(this.#response, bytes, this.#countFlushed);
   }
+
+  readonly #countFlushed = (): void => {
+    this.#flushed += 1;
+  };
 
   get #isLive(): boolean {
     return this.#missed === null && !this.#isBehind;
