@@ -71,9 +71,8 @@ export function actionsOnKeys(
   owner: string | null,
   stored: Stored,
 ): readonly Action[] {
-  const { user = [], others = [] } = Object.groupBy(changes, (change) =>
-    isUserKey(nameOf(change)) ? "user" : "others",
-  );
+  const user = changes.filter((change) => isUserKey(nameOf(change)));
+  const others = changes.filter((change) => !isUserKey(nameOf(change)));
   const found = user
     .filter((change) => isAudited(change, owner, stored))
     .map((change): Found => {
@@ -81,6 +80,7 @@ export function actionsOnKeys(
       return [`${kind}.${change.after === null ? "delete" : "write"}`, subjectOf(nameOf(change))];
     });
   if (isInForce("auditByToken", stored)) found.push(...foundInRecords(others, user));
+  if (found.length <= 1) return found.map(([action, subject]) => ({ action, subject, detail: "" }));
   return [...Map.groupBy(found, ([action]) => action)].flatMap(([action, alike]) => {
     const subjects = alike.map(([, subject]) => subject);
     if (alike.length <= administrationLimits.auditedKeysPerCommand)

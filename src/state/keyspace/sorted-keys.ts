@@ -7,22 +7,32 @@ import type { StoredKey } from "./stored-key.ts";
 
 const chunkLength = 512;
 
+/** Where a name is, or would be. */
+interface Place {
+  readonly name: string;
+  /** Of the last chunk that begins at or before the name, or of the first one. */
+  readonly number: number;
+  readonly position: number;
+}
+
 export class SortedKeys {
   /** None is empty. */
   readonly #chunks: StoredKey[][] = [];
+  /** The last search, until a key is added or deleted. A put looks for the same name three times. */
+  #found: Place | null = null;
 
   get(name: string): StoredKey | null {
-    const number = this.#chunkOf(name);
-    const key = this.#chunks[number]?.[this.#positionIn(number, name)];
+    const { number, position } = this.#placeOf(name);
+    const key = this.#chunks[number]?.[position];
     return key?.name === name ? key : null;
   }
 
   /** Replaces the key of the same name. */
   set(key: StoredKey): void {
-    const number = this.#chunkOf(key.name);
+    const { number, position } = this.#placeOf(key.name);
+    this.#found = null;
     const chunk = this.#chunks[number];
     if (chunk === undefined) return void this.#chunks.push([key]);
-    const position = this.#positionIn(number, key.name);
     if (chunk[position]?.name === key.name) chunk[position] = key;
     else chunk.splice(position, 0, key);
     if (chunk.length <= chunkLength) return;
@@ -33,17 +43,20 @@ export class SortedKeys {
 
   delete(name: string): void {
     if (this.get(name) === null) return;
-    const number = this.#chunkOf(name);
+    const { number, position } = this.#placeOf(name);
+    this.#found = null;
     const chunk = this.#chunks[number]!;
-    chunk.splice(this.#positionIn(number, name), 1);
+    chunk.splice(position, 1);
     if (chunk.length === 0) this.#chunks.splice(number, 1);
   }
 
   /** From `name` up to but without `end`. The keys must not change meanwhile. */
   *range(name: string, end: string): Generator<StoredKey> {
-    const first = this.#chunkOf(name);
-    let position = this.#positionIn(first, name);
-    for (let number = first; number < this.#chunks.length; number += 1, position = 0) {
+    for (
+      let { number, position } = this.#placeOf(name);
+      number < this.#chunks.length;
+      number += 1, position = 0
+    ) {
       const chunk = this.#chunks[number]!;
       for (; position < chunk.length; position += 1) {
         const key = chunk[position]!;
@@ -56,9 +69,9 @@ export class SortedKeys {
   /** The number of keys in `range(name, end)`. It visits only their chunks. */
   count(name: string, end: string): number {
     if (end <= name) return 0;
-    const [first, last] = [this.#chunkOf(name), this.#chunkOf(end)];
-    let count = this.#positionIn(last, end) - this.#positionIn(first, name);
-    for (let number = first; number < last; number += 1) count += this.#chunks[number]!.length;
+    const [first, last] = [this.#placeOf(name), this.#placeOf(end)];
+    let count = last.position - first.position;
+    for (let number = first.number; number < last.number; number += 1) count += this.#chunks[number]!.length;
     return count;
   }
 
@@ -66,15 +79,15 @@ export class SortedKeys {
     for (const chunk of this.#chunks) yield* chunk;
   }
 
-  /** The last chunk that begins at or before the name, or the first one. */
-  #chunkOf(name: string): number {
-    return Math.max(0, firstWhere(this.#chunks.length, (i) => this.#chunks[i]![0]!.name > name) - 1);
-  }
-
-  /** Where the name is in its chunk, or would be. */
-  #positionIn(number: number, name: string): number {
+  #placeOf(name: string): Place {
+    if (this.#found?.name === name) return this.#found;
+    const number = Math.max(0, firstWhere(this.#chunks.length, (i) => this.#chunks[i]![0]!.name > name) - 1);
     const chunk = this.#chunks[number] ?? [];
-    return firstWhere(chunk.length, (i) => chunk[i]!.name >= name);
+    return (this.#found = {
+      name,
+      number,
+      position: firstWhere(chunk.length, (i) => chunk[i]!.name >= name),
+    });
   }
 }
 

@@ -49,33 +49,42 @@ interface JsonOptions {
 /** A JSON body that must be there. */
 export function body<Schema extends z.ZodType>(
   schema: Schema,
-  { bytesMax = bodySizes.bytesMax, mediaTypes = ["application/json"], parse = parseJson }: JsonOptions = {},
+  options?: JsonOptions,
 ): BodyRule<z.output<Schema>> {
-  return {
-    schema,
-    mediaTypes,
-    isRequired: true,
-    read: async (exchange, limits) => {
-      const given = await readJson(exchange, { bytesMax, mediaTypes, parse, ...limits });
-      if (given === undefined)
-        throw invalidArgument([{ pointer: "", detail: "is missing; it must be JSON" }]);
-      return parseWith(schema, given);
-    },
-  };
+  return jsonBody(schema, true, options);
 }
 
 /** A JSON body that may be left out, which means `{}`. */
 export function optionalBody<Schema extends z.ZodType>(
   schema: Schema,
+  options?: JsonOptions,
+): BodyRule<z.output<Schema>> {
+  return jsonBody(schema, false, options);
+}
+
+function jsonBody<Schema extends z.ZodType>(
+  schema: Schema,
+  isRequired: boolean,
   { bytesMax = bodySizes.bytesMax, mediaTypes = ["application/json"], parse = parseJson }: JsonOptions = {},
 ): BodyRule<z.output<Schema>> {
-  return {
-    schema,
-    mediaTypes,
-    isRequired: false,
-    read: async (exchange, limits) =>
-      parseWith(schema, (await readJson(exchange, { bytesMax, mediaTypes, parse, ...limits })) ?? {}),
+  const read = async (exchange: Exchange, { timeoutMs, memory }: BodyLimits): Promise<z.output<Schema>> => {
+    const { request } = exchange;
+    const limits = { bytesMax, timeoutMs, memory };
+    let text = "";
+    if (hasBody(request, limits)) {
+      const isUnlabelled = unlabelled.includes(
+        readContentType(request.headers["content-type"] ?? "").mediaType,
+      );
+      checkMediaType(request, isUnlabelled ? [] : mediaTypes);
+      text = decodeUtf8(await receive(exchange, limits));
+      if (isUnlabelled && /^\s*[^\s[{]/.test(text)) checkMediaType(request, mediaTypes);
+    }
+    const given = text === "" ? undefined : parse(text);
+    if (isRequired && given === undefined)
+      throw invalidArgument([{ pointer: "", detail: "is missing; it must be JSON" }]);
+    return parseWith(schema, isRequired ? given : (given ?? {}));
   };
+  return { schema, mediaTypes, isRequired, read };
 }
 
 /**
@@ -93,24 +102,12 @@ export function streamedBody(schema: z.ZodType, mediaTypes: readonly string[]): 
 }
 
 type BytesOptions = BodyLimits & { readonly bytesMax: number };
-type ReadOptions = Required<JsonOptions> & BytesOptions;
 
 /**
  * What HTTP libraries and `curl -d` call a body when nobody has set a Content-Type. It is accepted if it begins like
  * JSON.
  */
 const unlabelled = ["", "application/x-www-form-urlencoded", "text/plain", "application/octet-stream"];
-
-/** Resolves with the parsed body, or with undefined when there is none. */
-async function readJson(exchange: Exchange, options: ReadOptions): Promise<unknown> {
-  const { request } = exchange;
-  if (!hasBody(request, options)) return undefined;
-  const isUnlabelled = unlabelled.includes(readContentType(request.headers["content-type"] ?? "").mediaType);
-  checkMediaType(request, isUnlabelled ? [] : options.mediaTypes);
-  const text = decodeUtf8(await receive(exchange, options));
-  if (isUnlabelled && /^\s*[^\s[{]/.test(text)) checkMediaType(request, options.mediaTypes);
-  return text === "" ? undefined : options.parse(text);
-}
 
 /** Resolves with a body of any media type, and with "" when there is none. */
 export async function readText(exchange: Exchange, options: BytesOptions): Promise<string> {

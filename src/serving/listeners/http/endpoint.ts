@@ -179,7 +179,7 @@ export function read<Json, Params extends ParameterShape = None, Query extends P
       const [checked, level] = check(call);
       call.exchange.server.core.mustBeRunning();
       if (kind === "read" || isLevelRequested(level)) await awaitLevel(checked.caller, level);
-      return endpoint.handle({ ...checked, level });
+      return endpoint.handle(Object.assign(checked, { level }));
     },
   };
 }
@@ -230,15 +230,9 @@ export function write<Body, Json, Params extends ParameterShape = None, Query ex
       const [checked, { timeoutMs }] = check(call);
       exchange.server.core.mustBeRunning();
       const body = await endpoint.body.read(exchange, bodyLimits);
-      const key = idempotencyKey(exchange.request);
-      const options = { timeoutMs, idempotencyKey: key };
-      return endpoint.handle({
-        ...checked,
-        body,
-        options,
-        bodyLimits,
-        write: (command) => checked.caller.write(command, options),
-      });
+      const options = { timeoutMs, idempotencyKey: idempotencyKey(exchange.request) };
+      const write: WriteCall<Params, Query, Body>["write"] = (command) => call.caller.write(command, options);
+      return endpoint.handle(Object.assign(checked, { body, options, bodyLimits, write }));
     },
   };
 }

@@ -106,11 +106,9 @@ function respondWhole(
   if (response.destroyed) return;
   const length = content === null ? 0 : lengthOf(content.body);
   if (endsConnection(server.core.member, status)) response.shouldKeepAlive = false;
-  response.writeHead(status, {
-    ...commonHeaders(server, requestId),
-    ...headers,
-    ...(content === null ? {} : { "Content-Type": content.mediaType, "Content-Length": length }),
-  });
+  const all = Object.assign(commonHeaders(server, requestId), headers);
+  if (content !== null) Object.assign(all, { "Content-Type": content.mediaType, "Content-Length": length });
+  response.writeHead(status, all);
   const body = content?.body;
   if (Array.isArray(body)) sendChunks(response, body, 0);
   else response.end(body);
