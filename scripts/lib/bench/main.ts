@@ -52,6 +52,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
   protocols    whether register, renew, discover and remove of each protocol cost the same beside many instances and keys
                  --requests PROTOCOL,... (all)  --rounds N (3)  --count INSTANCES (100000)  --members N (1)
                  --seconds N (2, the limit for each kind of request)
+                 --shape held (a hold is open, in a service of a tenth of the instances)
   growth       protocols --requests native --count 200000 --members 3
   turns        the longest turn of the event loop for every request of every protocol: the ten worst, and all above 100 ms
                  --count INSTANCES (100000)  --requests REGEXP (all)  --shape many|one|large (all)

@@ -1,6 +1,7 @@
 // Whether a request of any protocol costs more in a larger registry: the processor time of the members for each request,
 // beside more and more instances and keys that have nothing to do with it.
 
+import { waitFor } from "../../../../test/support/wait-for.ts";
 import { startWithGateways } from "../cluster.ts";
 import { cpuMsOf } from "../rounds.ts";
 import { registerMany } from "../scale/register-many.ts";
@@ -45,13 +46,20 @@ export async function protocols(options: Readonly<Record<string, string | undefi
       await registerMany(pool, { count: size, perService: 10, ttlMs: 3_600_000 });
       pool.close();
       await putKeys(ports, sizes[i - 1] ?? 0, size);
+      const held = options["shape"] === "held" ? await openHold(clientUrl, size) : null;
       const costs: Costs = new Map();
       // The cheapest round counts: the others may build an index, or meet a snapshot. Cold code would hide any growth,
       // so the first size has more rounds.
       for (let round = 0; round < rounds + (i === 0 ? 2 : 0); round += 1)
         for (const name of names)
-          for (const [row, ms] of await measure({ pids, ports, phaseMsMax }, name, `${name}-${i}-${round}`))
+          for (const [row, ms] of await measure(
+            { pids, ports, phaseMsMax, held },
+            name,
+            `${name}-${i}-${round}`,
+          ))
             costs.set(row, Math.min(ms, costs.get(row) ?? ms));
+      if (held !== null && !(await isHeld(clientUrl, held)))
+        throw new Error(`the hold of ${held} ended early`);
       columns.push(costs);
     }
     return report(sizes, columns);
@@ -64,10 +72,31 @@ interface Setup {
   readonly pids: readonly number[];
   readonly ports: Ports;
   readonly phaseMsMax: number;
+  /** A service with held instances. */
+  readonly held: string | null;
+}
+
+/** Lets all instances of a new service expire, so that mass-expiry protection keeps half. Returns its name. */
+async function openHold(clientUrl: string, size: number): Promise<string> {
+  const [pool, prefix] = [new Pool(clientUrl, 1), `held${size}`];
+  const count = Math.ceil(size / 10);
+  await registerMany(pool, { count, perService: count, ttlMs: 5_000, prefix });
+  pool.close();
+  await waitFor(() => isHeld(clientUrl, `${prefix}-0`), { what: "a service is held" });
+  return `${prefix}-0`;
+}
+
+async function isHeld(clientUrl: string, service: string): Promise<boolean> {
+  const response = await fetch(`${clientUrl}/v1/services/${service}/instances?limit=1`);
+  return ((await response.json()) as { readonly protected: boolean }).protected;
 }
 
 /** The names of the services begin with `prefix`, which no other round uses. */
-async function measure({ pids, ports, phaseMsMax }: Setup, name: string, prefix: string): Promise<Costs> {
+async function measure(
+  { pids, ports, phaseMsMax, held }: Setup,
+  name: string,
+  prefix: string,
+): Promise<Costs> {
   const all = await Promise.all(Array.from({ length: clientCount }, async () => clients[name]!(ports)));
   const native = nativeClient(ports);
   const costs: Costs = new Map();
@@ -107,13 +136,19 @@ async function measure({ pids, ports, phaseMsMax }: Setup, name: string, prefix:
   });
   if (remove) await phase("remove", (client, one) => client.remove!(one));
   if (!register) await phase(null, (_, one) => native.remove(one));
+  if (held !== null && name === "native")
+    await phase("register and remove in a held service", async (client, one) => {
+      const provider = { ...one, service: held };
+      await client.register!(provider);
+      await client.remove!(provider);
+    });
   for (const client of all) client.close?.();
   return costs;
 }
 
 function report(sizes: readonly number[], columns: readonly Costs[]): boolean {
   const line = (row: string, cells: readonly string[]): string =>
-    row.padEnd(42) + cells.map((cell) => cell.padStart(10)).join("");
+    row.padEnd(46) + cells.map((cell) => cell.padStart(10)).join("");
   console.log("CPU of all members per request, ms, beside this many unrelated instances and as many keys:");
   console.log(line("", [...sizes.map(String), "growth"]));
   const ratios = [...columns[0]!.keys()].map((row) => {

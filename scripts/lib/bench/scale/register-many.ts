@@ -7,15 +7,20 @@ export interface Many {
   readonly count: number;
   readonly perService: number;
   readonly ttlMs: number;
+  /** Of the names of the services, in place of `many`. */
+  readonly prefix?: string;
 }
 
 /** Instance `i` is called i0, i1, and so on, in one of the services many-0, many-1, and so on. */
-export async function registerMany(pool: Pool, { count, perService, ttlMs }: Many): Promise<void> {
+export async function registerMany(
+  pool: Pool,
+  { count, perService, ttlMs, prefix = "many" }: Many,
+): Promise<void> {
   const perRequest = registryLimits.operationsPerBatch;
   for (let from = 0; from < count; from += perRequest) {
     const operations = Array.from({ length: Math.min(perRequest, count - from) }, (_, i) => ({
       op: "register",
-      service: `many-${Math.floor((from + i) / perService)}`,
+      service: `${prefix}-${Math.floor((from + i) / perService)}`,
       id: `i${from + i}`,
       host: "10.0.0.1",
       port: 8080,

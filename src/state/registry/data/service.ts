@@ -10,6 +10,7 @@ import {
   disconnectReason,
   statusOf,
   defaultServiceSettings,
+  type Declaration,
   type Instance,
   type ServiceSettings,
 } from "../model.ts";
@@ -18,6 +19,8 @@ import { joinNames } from "../../../base/lib/names.ts";
 import { isHeld, isSuspect } from "../status.ts";
 import { Recorded } from "../../common/records.ts";
 import type { Usage } from "../../common/usage.ts";
+import { addressOf } from "../silence.ts";
+import { InstanceIndex } from "./instance-index.ts";
 import type { Registration } from "./registration.ts";
 import type { DepartedInstance, ServiceSummary } from "../view.ts";
 import { bytesOfInstance, bytesOfService, bytesOfSettings, overrideBytes } from "../size.ts";
@@ -60,6 +63,8 @@ export class Service extends Recorded {
   historySlot = 0;
   readonly #registrations = new Map<string, Registration>();
   readonly #instances = new SortedByName(idOf);
+  /** Built when it is first needed, which is only during a hold before the rule `leaderDecides`. */
+  #byAddress: InstanceIndex | null = null;
   /** Instances with checks or health rules. */
   checkedCount = 0;
   /** Instances that have no critical check, and are not kept as down after their lease. */
@@ -97,19 +102,23 @@ export class Service extends Recorded {
   add(registration: Registration): void {
     this.#registrations.set(registration.instance.id, registration);
     this.#instances.set(registration.instance.id, registration.instance);
+    this.#byAddress?.add(registration);
     this.#count(registration, 1);
   }
 
   remove(registration: Registration): void {
     this.#registrations.delete(registration.instance.id);
     this.#instances.set(registration.instance.id, null);
+    this.#byAddress?.delete(registration);
     this.#count(registration, -1);
   }
 
   /** Replaces the instance of a registration. */
   replace(registration: Registration, instance: Instance): void {
     this.#count(registration, -1);
+    this.#byAddress?.delete(registration);
     registration.instance = instance;
+    this.#byAddress?.add(registration);
     this.#instances.set(instance.id, instance);
     this.#count(registration, 1);
   }
@@ -147,6 +156,17 @@ export class Service extends Recorded {
   /** In an order that differs between members. */
   registrations(): Iterable<Registration> {
     return this.#registrations.values();
+  }
+
+  /** Those with this host and port, in no order. An instance without a port shares its address with none. */
+  at(address: Pick<Declaration, "host" | "port">): readonly Registration[] {
+    if (this.#byAddress === null) {
+      this.#byAddress = new InstanceIndex(({ declared }) =>
+        declared.port === 0 ? null : addressOf(declared),
+      );
+      for (const registration of this.registrations()) this.#byAddress.add(registration);
+    }
+    return this.#byAddress.on(addressOf(address));
   }
 
   /** Sorted by id. Later changes leave this array as it is. */

@@ -16,7 +16,7 @@ export function releaseTwins(context: Context, service: Service, added: Registra
   if (isInForce("leaderDecides", state.counters)) return;
   if (!isInForce("holds", state.counters) || service.instanceCount > holdLimits.twinSearchInstances) return;
   if (!service.isProtected && !mayKeepAny(state.holds, state.now)) return;
-  for (const other of service.registrations()) {
+  for (const other of service.at(added.instance.declared)) {
     const isReleased = other.via === replacedByTwin && !service.isProtected;
     if (isReleased || other === added || !isTwin(other, added)) continue;
     state.leases.move(other, other.dueAt, replacedByTwin);
@@ -25,8 +25,6 @@ export function releaseTwins(context: Context, service: Service, added: Registra
 }
 
 function isTwin({ instance, owner }: Registration, added: Registration): boolean {
-  const { host, port } = added.instance.declared;
-  if (port === 0 || instance.declared.port !== port || instance.declared.host !== host) return false;
   const renews = instance.hasLease || instance.checks.some(({ definition }) => definition.kind === "ttl");
   return renews && owner === added.owner;
 }
