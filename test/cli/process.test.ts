@@ -187,8 +187,7 @@ test("V8 knows the option that lets members reach their full speed early", () =>
   );
 });
 
-test("a member cannot run text as code, from its first moment", (context) => {
-  if (!("merve" in process.versions)) context.skip("this Node needs eval to load packages");
+test("a member cannot run text as code, from its first moment", () => {
   const settings = JSON.stringify(new URL("../../src/cli/member-process.ts", import.meta.url).href);
   const program = `(await import(${settings})).useMemberSettings();
     for (const run of [eval, Function]) try { run("1"); } catch (error) { console.log(error.name); }`;

@@ -71,8 +71,9 @@ export function actionsOnKeys(
   owner: string | null,
   stored: Stored,
 ): readonly Action[] {
-  const user = changes.filter((change) => isUserKey(nameOf(change)));
-  const others = changes.filter((change) => !isUserKey(nameOf(change)));
+  const { user = [], others = [] } = Object.groupBy(changes, (change) =>
+    isUserKey(nameOf(change)) ? "user" : "others",
+  );
   const found = user
     .filter((change) => isAudited(change, owner, stored))
     .map((change): Found => {
