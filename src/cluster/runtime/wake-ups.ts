@@ -52,12 +52,17 @@ function setTimer(nowMs: number): void {
   let dueMs = Infinity;
   for (const one of periodic) dueMs = Math.min(dueMs, one.dueMs);
   clearTimeout(timer);
-  if (dueMs < Infinity) timer = setTimeout(setImmediate, Math.max(0, dueMs - nowMs), runDue);
+  if (dueMs < Infinity) timer = setTimeout(onTimer, Math.max(0, dueMs - nowMs));
 }
 
-function runDue(): void {
+function onTimer(): void {
+  setImmediate(runDue, timerNowMs());
+}
+
+/** A task that has become due since `firedMs` waits for the next turn. After a pause, the sockets are read first. */
+function runDue(firedMs: number): void {
   const nowMs = timerNowMs();
-  const due = [...periodic].filter(({ dueMs }) => dueMs <= nowMs + earlyMs);
+  const due = [...periodic].filter(({ dueMs }) => dueMs <= firedMs + earlyMs);
   for (const one of due) one.dueMs = nextTime(nowMs, one.ms);
   setTimer(nowMs);
   // A task may stop another one.

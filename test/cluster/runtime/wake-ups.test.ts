@@ -37,3 +37,19 @@ test("a task that another one stops in the same wake-up does not run", () => {
   vi.advanceTimersByTime(200);
   expect(ran).toEqual([]);
 });
+
+test("a task that became due during a pause waits until the sockets have been read", async () => {
+  vi.useRealTimers();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  const ran: string[] = [];
+  onTestFinished(every(50, () => ran.push("tick")));
+  onTestFinished(every(1_000, () => ran.push("link heartbeat")));
+  vi.advanceTimersToNextTimer();
+  // The pause begins after the timer has fired, and after the sockets of this turn have been read.
+  vi.advanceTimersByTime(5_000);
+  await new Promise(setImmediate);
+  expect(ran).toEqual(["tick"]);
+  vi.advanceTimersByTime(1);
+  await new Promise(setImmediate);
+  expect(ran).toEqual(["tick", "link heartbeat"]);
+});
