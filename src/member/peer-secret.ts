@@ -23,6 +23,8 @@ export class PeerSecret {
   #refusal: string | null = null;
   #reading: Promise<void> | null = null;
   #others: readonly Member[] = [];
+  /** From a reload until the next `ask`. */
+  #isUntried = false;
 
   constructor(path: string, secrets: PeerSecrets, network: HttpPeerNetwork, logger: Logger) {
     this.#path = path;
@@ -51,6 +53,7 @@ export class PeerSecret {
       const secrets = peerSecretsIn(text, this.#path);
       if (JSON.stringify(secrets) === JSON.stringify(this.#secrets)) return;
       this.#secrets = secrets;
+      this.#isUntried = true;
       this.#network.authenticator.set(secrets);
       this.#logger.info({}, "peer secret reloaded");
     } catch (error) {
@@ -65,11 +68,15 @@ export class PeerSecret {
     this.#refusal = reason;
   }
 
-  /** A stream proves the secret only when it opens. So each other member is asked for a new proof. */
+  /**
+   * A stream proves the secret only when it opens. So each other member is asked for a new proof, after a reload and
+   * during a rotation. A member that refuses the request logs a warning.
+   */
   async ask(others: readonly Member[]): Promise<void> {
     this.#others = others;
-    if (this.#secrets.previous !== null)
-      await Promise.all(others.map((member) => this.#network.bootstrap.identity(member)));
+    if (!this.#isUntried && this.#secrets.next === null && this.#secrets.previous === null) return;
+    this.#isUntried = false;
+    await Promise.all(others.map((member) => this.#network.bootstrap.identity(member)));
   }
 
   checks(): readonly ReadinessCheck[] {
