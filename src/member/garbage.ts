@@ -3,8 +3,8 @@
  * memory 45 s after a start with 100,000 instances: 195 MiB, and 578 MiB without this.
  *
  * A calm member shrinks its young generation, which is cheap. A full collection discards optimized code, and blocks the
- * member: 0.11 s of processor time for 100,000 instances, 0.17 s for 500,000. So it runs after the start, and later only
- * when much memory is to be won. A leader waits until another member leads, and followers take turns.
+ * member: 0.11 s of processor time for 100,000 instances, 0.17 s for 500,000. So it runs only when much memory is to
+ * be won, and without waiting for calm after a start. A leader waits until another member leads, and followers take turns.
  */
 
 import { collectGarbage, collectYoungGarbage, youngGenerationBytes } from "../cluster/runtime/memory.ts";
@@ -22,7 +22,7 @@ export const calm = { busyMs: 100, ticks: 7 };
 /** Another full collection is worth its cost when the process has grown by both since the last one. */
 const growth = { share: 0.2, bytes: 64 * mebibyte };
 
-/** For a member that led at its start: about an empty member and that growth. */
+/** Until the first full collection: about an empty member and that growth. */
 const firstCollectAtBytes = 160 * mebibyte;
 
 /** A smaller young generation is left alone. */
@@ -69,9 +69,9 @@ export class Garbage {
     if (isStarting) return;
     const { voters } = status.membership;
     const mayBlock = !isLeader || voters.length === 1;
-    const isStartOver = !this.#hasStarted;
+    const hasStartGarbage = !this.#hasStarted && this.#process.residentBytes() >= this.#collectAtBytes;
     this.#hasStarted = true;
-    if (isStartOver && mayBlock) return this.#collect();
+    if (hasStartGarbage && mayBlock) return this.#collect();
     if (this.#calmTicks < calm.ticks) return;
     if (this.#process.youngBytes() > largeYoungBytes) this.#process.collectYoung();
     // A burst ends for all members at once. Each waits a tick longer than the one before, so that a quorum keeps working.

@@ -38,8 +38,12 @@ function grown(bytes: number, options: Parameters<typeof starting>[0] = {}) {
   return one;
 }
 
-test("a busy member collects its garbage once, when the start is over", () => {
-  const { member, after } = starting({});
+test("a small member is not blocked after its start", () => {
+  expect(starting({}).after(...longCalm)).toBe(0);
+});
+
+test("a busy member collects the garbage of a large state once, when the start is over", () => {
+  const { member, after } = starting({ residentBytes: 500e6 });
   member.isStarting = true;
   expect(after(...longCalm)).toBe(0);
   member.isStarting = false;
