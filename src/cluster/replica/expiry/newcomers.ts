@@ -13,7 +13,7 @@ export class Newcomers {
   /** By service, and then by address. */
   readonly #siblings = new Map<string, ReadonlyMap<string, readonly Provider[]>>();
 
-  constructor(view: ExpiryView, overdue: readonly Provider[]) {
+  constructor(view: ExpiryView, overdue: readonly Provider[], now: number) {
     const since = overdue.reduce(
       (first, { silence }) => Math.min(first, silence?.heardAt ?? first),
       Infinity,
@@ -22,7 +22,8 @@ export class Newcomers {
       overdue.flatMap(({ instance }) => view.withThoseOnIt(instance)).map(({ declared }) => declared.host),
     );
     this.#view = view;
-    this.#byAddress = byAddress(view.registeredSince(since, hosts));
+    // Thousands of overdue providers may share one address, and each would look through all others.
+    this.#byAddress = byAddress(view.registeredSince(since, hosts).filter(({ dueAt }) => dueAt > now));
   }
 
   /** A node is lost if any of its services is. */

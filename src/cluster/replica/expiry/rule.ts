@@ -174,6 +174,7 @@ class Rule {
     return (this.#foundNewcomers ??= new Newcomers(
       this.#view,
       this.#overdue.flatMap(({ providers }) => providers),
+      this.#now,
     ));
   }
 
