@@ -97,6 +97,12 @@ export const instance = z
     scheme: z.string().optional(),
     version: z.string().optional(),
     zone: z.string().optional(),
+    protocol: z
+      .string()
+      .optional()
+      .describe(
+        "How it was registered: `consul`, `etcd`, `zookeeper`, `nacos`, `eureka`, `discovery`, `header`, or `link` for a link's copy. Absent for this API.",
+      ),
     weight: z.int(),
     tags: z.array(z.string()),
     metadata: z.record(z.string(), z.string()),

@@ -1,6 +1,6 @@
 /**
- * Changes all instances of a host, a zone or a tag: shows which they are and what that means for their services, asks,
- * and then changes one after the other as the command does with a single instance.
+ * Changes all instances of a host, a zone, a version or a tag: shows which they are and what that means for their
+ * services, asks, and then changes one after the other as the command does with a single instance.
  */
 
 import type { Command } from "commander";
@@ -25,6 +25,7 @@ import { instancesOf, namespaceNames, servicesIn } from "./registry.ts";
 export interface SelectionOptions {
   readonly host?: string;
   readonly zone?: string;
+  readonly version?: string;
   readonly withTag?: readonly string[];
   /** Every instance of the service that is named. Only `deregister` has this option. */
   readonly all?: true;
@@ -64,6 +65,7 @@ export function addSelectionOptions(command: Command): Command {
     .optionsGroup("Many instances at once (lists them and asks for confirmation):")
     .option("--host <host>", "all instances at this host", once)
     .option("--zone <zone>", "all instances in this zone", once)
+    .option("--version <version>", "all instances of this version", once)
     .option(
       hasTag ? "--with-tag <tag>" : "--tag, --with-tag <tag>",
       "all instances with this tag; may be repeated",
@@ -78,8 +80,8 @@ export function addSelectionOptions(command: Command): Command {
     });
 }
 
-export function selects({ host, zone, withTag, all }: SelectionOptions): boolean {
-  return all === true || host !== undefined || zone !== undefined || withTag !== undefined;
+export function selects({ host, zone, version, withTag, all }: SelectionOptions): boolean {
+  return all === true || (host ?? zone ?? version ?? withTag) !== undefined;
 }
 
 /**
@@ -93,7 +95,10 @@ export async function changeSelected<Result extends object>(
   change: Change<Result>,
 ): Promise<void> {
   if (id !== undefined || service?.includes("/") === true)
-    throw new CommandFailure(exitCodes.usage, "Name one instance, or a host, a zone or a tag: not both.");
+    throw new CommandFailure(
+      exitCodes.usage,
+      "Name one instance, or a host, a zone, a version or a tag: not both.",
+    );
   if (options.all === true && service === undefined)
     throw new CommandFailure(exitCodes.usage, "--all needs the name of a service.");
   const onlyService = service === undefined ? undefined : serviceName(service);
@@ -139,15 +144,15 @@ export async function changeSelected<Result extends object>(
     note(hasWarned ? `The consumers of the ${change.done} instances know.` : "All consumers know.");
 }
 
-/** Hosts, zones and tags span namespaces and teams. Empty if the selection has covered all instances that match. */
+/** Hosts, zones, versions and tags span namespaces and teams. Empty if the selection has covered all instances that match. */
 export async function warningOnRest(
   context: Context,
   onlyService: string | undefined,
   options: SelectionOptions,
   concerns: (instance: InstanceJson) => boolean,
 ): Promise<string> {
-  const { host, zone, withTag, allNamespaces } = options;
-  if ((host ?? zone ?? withTag) === undefined) return "";
+  const { host, zone, version, withTag, allNamespaces } = options;
+  if ((host ?? zone ?? version ?? withTag) === undefined) return "";
   const { api } = context;
   const find = async (namespaces: readonly string[]) => {
     const services = (await servicesIn(api, namespaces)).filter(({ name }) => name === (onlyService ?? name));
@@ -193,11 +198,15 @@ async function targetsOf(
   return found.flat();
 }
 
-export function isSelected(instance: InstanceJson, { host, zone, withTag }: SelectionOptions): boolean {
+export function isSelected(
+  instance: InstanceJson,
+  { host, zone, version, withTag }: SelectionOptions,
+): boolean {
   const bare = (text: string): string => withoutBrackets(text.toLowerCase());
   return (
     (host === undefined || bare(instance.host) === bare(host)) &&
     (zone === undefined || instance.zone === zone) &&
+    (version === undefined || instance.version === version) &&
     (withTag === undefined || withTag.every((tag) => instance.tags.includes(tag)))
   );
 }
@@ -205,10 +214,11 @@ export function isSelected(instance: InstanceJson, { host, zone, withTag }: Sele
 const choicesShown = 10;
 
 /** For a value that was misspelt, or a host that registers under its other name. */
-function whatThereIs(all: readonly Target[], { host, zone, withTag }: SelectionOptions): string {
+function whatThereIs(all: readonly Target[], { host, zone, version, withTag }: SelectionOptions): string {
   const known = [
     host === undefined ? [] : all.map(({ instance }) => instance.host),
     zone === undefined ? [] : all.map(({ instance }) => instance.zone ?? []).flat(),
+    version === undefined ? [] : all.flatMap(({ instance }) => instance.version ?? []),
     withTag === undefined ? [] : all.flatMap(({ instance }) => instance.tags),
   ];
   const choices = [...new Set(known.flat())].toSorted(compareText);
@@ -216,11 +226,12 @@ function whatThereIs(all: readonly Target[], { host, zone, withTag }: SelectionO
   return choices.length === 0 ? "" : ` There are: ${choices.slice(0, choicesShown).join(", ")}${more}.`;
 }
 
-function inWords({ host, zone, withTag, all }: SelectionOptions): string {
+function inWords({ host, zone, version, withTag, all }: SelectionOptions): string {
   const parts = [
     all === true ? "of this service" : [],
     host === undefined ? [] : `at host ${host}`,
     zone === undefined ? [] : `in zone ${zone}`,
+    version === undefined ? [] : `of version ${version}`,
     withTag === undefined ? [] : `with tag ${withTag.join(" and ")}`,
   ];
   return parts.flat().join(" ");

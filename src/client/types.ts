@@ -16,6 +16,8 @@ export interface Instance {
   readonly scheme?: string | null;
   readonly version?: string | null;
   readonly zone?: string | null;
+  /** How it was registered, such as `consul` or `nacos`. Absent for Rollcall's own API. */
+  readonly protocol?: string;
   /** Its share of the calls, 0 to 65,535. With 0 it gets none. */
   readonly weight: number;
   readonly tags: readonly string[];

@@ -3,6 +3,7 @@
 import { LRUCache } from "lru-cache";
 import { effective, type Instance } from "../state/registry/model.ts";
 import { mapInSteps, sortInSteps, type Steps } from "../base/lib/steps.ts";
+import { zoneOf } from "../state/registry/labels.ts";
 
 export const orders = ["id", "random", "weighted", "roundRobin", "near"] as const;
 export type Order = (typeof orders)[number];
@@ -73,7 +74,7 @@ function rotated(instances: readonly Instance[], turn: number): Instance[] {
 
 /** The zone's instances first. Both parts are in random order, or all clients would use the same instance. */
 function nearFirst(instances: readonly Instance[], { nearZone, random }: OrderInput): Steps<Instance[]> {
-  return sortedBy(instances, (instance) => (effective(instance).zone === nearZone ? 0 : 1) + random());
+  return sortedBy(instances, (instance) => (zoneOf(instance.declared) === nearZone ? 0 : 1) + random());
 }
 
 /** Calls `key` once for each instance. */

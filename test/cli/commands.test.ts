@@ -47,7 +47,7 @@ test("services and instances are a line each, below their headings", async () =>
   );
   expect((await rollcall("services", "--no-headings", "-s", url)).printed).toBe(service);
   expect((await rollcall("instances", "web", "-s", url)).printed).toBe(
-    "INSTANCE\tADDRESS\tSTATUS\tWEIGHT\tVERSION\tZONE\tTAGS\tREMARK\na1\t10.0.0.1:80\tup\t1\t\t\teu,blue\t\n",
+    "INSTANCE\tADDRESS\tSTATUS\tWEIGHT\tVERSION\tZONE\tPROTOCOL\tTAGS\tREMARK\na1\t10.0.0.1:80\tup\t1\t\t\tnative\teu,blue\t\n",
   );
 });
 

@@ -12,7 +12,20 @@ async function twoHosts(): Promise<string> {
     ["solo", "x", "10.0.0.1", "eu"],
   ];
   for (const [service = "", id = "", host = "", zone = ""] of instances) {
-    const flags = ["--host", host, "--port", "80", "--zone", zone, "--tag", `in-${zone}`, "--ttl", "1h"];
+    const flags = [
+      "--host",
+      host,
+      "--port",
+      "80",
+      "--zone",
+      zone,
+      "--version",
+      `${zone}-1`,
+      "--tag",
+      `in-${zone}`,
+      "--ttl",
+      "1h",
+    ];
     await rollcall("register", service, id, ...flags, "-s", url);
   }
   return url;
@@ -45,6 +58,7 @@ test("without --yes and without a terminal, drain shows what would happen and ch
 test.each([
   ["--host", "10.0.0.1"],
   ["--zone", "eu"],
+  ["--version", "eu-1"],
   ["--tag", "in-eu"],
   ["--with-tag", "in-eu"],
 ])("drain %s takes its instances out of use, and undrain takes them back", async (flag, value) => {
@@ -58,6 +72,15 @@ test.each([
   expect(again.noted).toContain("The matching instances are draining.");
   expect((await rollcall("undrain", "web", flag, value, "--yes", "-s", url)).status).toBe(0);
   expect(await statuses(url)).toBe("draining up up");
+});
+
+test("instances lists one version with its zone and protocol, and drain names the versions that exist", async () => {
+  const url = await twoHosts();
+  const { printed } = await rollcall("instances", "web", "--version", "us-1", "-s", url);
+  expect(printed).toMatch(/a2\s+10\.0\.0\.2:80\s+up\s+1\s+us-1\s+us\s+native\s/);
+  expect(printed).not.toContain("a1");
+  const { noted } = await rollcall("drain", "web", "--version", "v9", "--yes", "-s", url);
+  expect(noted).toContain("There is no instance of version v9 to be drained. There are: eu-1, us-1.");
 });
 
 test("all instances of a host are overridden, and freed again", async () => {

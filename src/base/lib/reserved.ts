@@ -14,6 +14,12 @@ export function isReserved(name: string): boolean {
  */
 export const permanentMark = ["rollcall.permanent", "true"] as const;
 
+/** The metadata key of every instance that was registered through Consul's API for services and nodes. */
+export const consulMark = "rollcall.consul";
+
+/** The metadata key that names the protocol of an instance: see `state/registry/labels.ts`. */
+export const protocolMark = "rollcall.protocol";
+
 type Pairs = readonly (readonly [key: string, value: string])[];
 
 /** The metadata that a program gave its instance. */

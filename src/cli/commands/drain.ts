@@ -158,4 +158,5 @@ consumers know, you can stop the process. Otherwise it names those that may not 
 ran out while one of them was still expected to read.
 The drain outlasts reconnects. It ends with undrain, or when the process deregisters.
   ${rollcall} drain web/a1 --reason "deploy 7"
+  ${rollcall} drain web --version v2
   ${rollcall} drain --host 10.0.0.7 --all-namespaces`;

@@ -18,7 +18,8 @@ import { show, watchOption, type WatchOptions } from "../show.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 
-interface Options extends WatchOptions, Pick<SelectionOptions, "host" | "zone" | "allNamespaces"> {
+interface Options
+  extends WatchOptions, Pick<SelectionOptions, "host" | "zone" | "version" | "allNamespaces"> {
   readonly status: string;
   readonly tag?: readonly string[];
 }
@@ -29,13 +30,17 @@ export function define(command: Command): void {
     .argument("[id]", "the instance's id, if given separately")
     .option("--host <host>", "only instances at this host", once)
     .option("--zone <zone>", "only instances in this zone", once)
+    .option("--version <version>", "only instances of this version", once)
     .option("--tag <tag>", "only instances with this tag; may be repeated", collect)
     .option(
       "--status <status>",
       "only instances with this status: up, starting, draining, down; or any",
       "any",
     )
-    .option("-A, --all-namespaces", "in every namespace; with a service, this needs --host or --zone")
+    .option(
+      "-A, --all-namespaces",
+      "in every namespace; with a service, this needs --host, --zone or --version",
+    )
     .addOption(watchOption())
     .addHelpText("after", help)
     .action(async (word: string | undefined, second: string | undefined, options: Options) => {
@@ -44,7 +49,8 @@ export function define(command: Command): void {
       if (service === undefined) return showAll(context, service, options);
       if (id === undefined) {
         if (options.allNamespaces === true) {
-          if ((options.host ?? options.zone) !== undefined) return showAll(context, service, options);
+          if ((options.host ?? options.zone ?? options.version) !== undefined)
+            return showAll(context, service, options);
           // Scripts rely on the output of `instances SERVICE -A`, which is that of one namespace.
           note(
             `warning: this lists only the namespace ${context.namespace}. For all: ${rollcall} instances -A`,
@@ -151,6 +157,7 @@ const columns: readonly Column<InstanceJson>[] = [
   { title: "WEIGHT", of: ({ weight }) => weight },
   { title: "VERSION", of: ({ version }) => version },
   { title: "ZONE", of: ({ zone }) => zone },
+  { title: "PROTOCOL", of: ({ protocol = "native" }) => protocol },
   { title: "TAGS", of: ({ tags }) => tags.join(",") },
   {
     title: "REMARK",

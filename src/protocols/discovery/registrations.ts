@@ -7,6 +7,7 @@ import type { InstanceKey } from "../../state/registry/model.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { serviceName } from "../../serving/input/schema-parts.ts";
 import { declarationIn, idOf } from "./instances.ts";
+import { withProtocol } from "../../state/registry/labels.ts";
 
 const done = { code: 0 };
 
@@ -14,7 +15,10 @@ const names = z.object({ appid: serviceName, hostname: serviceName, env: z.strin
 
 export async function register(call: HttpCall) {
   const fields = await readFields(call);
-  await call.caller.register({ ...keyOf(call, fields), declared: declarationIn(fields) });
+  await call.caller.register({
+    ...keyOf(call, fields),
+    declared: withProtocol("discovery", declarationIn(fields)),
+  });
   return done;
 }
 

@@ -14,6 +14,7 @@ import { serviceInPath } from "./applications.ts";
 import { fieldsOf, prefixes } from "./fields.ts";
 import { readInstance, splitMetadata } from "./registration-body.ts";
 import { statusFrom, statusNames } from "./statuses.ts";
+import { withProtocol } from "../../state/registry/labels.ts";
 
 /** Distinguishes the overrides that follow Eureka's rules from an operator's overrides. */
 const overrideReason = "status set through Eureka's API";
@@ -31,7 +32,7 @@ export async function register(call: HttpCall): Promise<HttpResponse> {
   const present = call.caller.view.instance(key);
   // A delayed registration must not undo a newer one.
   const isOutdated = present !== null && dirtyMsAfter(present, lastDirtyTimestamp) < 0;
-  const latest = isOutdated ? present.declared : declared;
+  const latest = isOutdated ? present.declared : withProtocol("eureka", declared);
   const { instance, created } = await call.caller.register({ ...key, declared: latest });
   // In Eureka an override ends with its instance.
   const isOver = hasEurekaOverride(instance) && (created || isKeptUp(instance));

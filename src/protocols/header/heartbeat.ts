@@ -8,6 +8,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import type { InstanceKey } from "../../state/registry/model.ts";
 import { readAddress } from "./addresses.ts";
+import { withProtocol } from "../../state/registry/labels.ts";
 
 interface Heartbeat {
   /** The header that has the address, for errors. */
@@ -25,9 +26,8 @@ export async function keepRegistered(
   const { scheme, ...place } = readAddress(address, header);
   const lease =
     ttlMs > 0 ? { ttlMs } : { ttlMs: registryLimits.ttlMsMax, metadata: Object.fromEntries([permanentMark]) };
-  const declared = toDeclaration(
-    parseWith(registration, { ...place, ...lease, ...(scheme !== null && { scheme }) }),
-  );
+  const given = parseWith(registration, { ...place, ...lease, ...(scheme !== null && { scheme }) });
+  const declared = withProtocol("header", toDeclaration(given));
   const key = { ...service, id: idOf(address) };
   try {
     // A renewal keeps what operators have changed, such as the status `draining`.

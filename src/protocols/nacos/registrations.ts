@@ -29,6 +29,7 @@ import {
 } from "./instances.ts";
 import { putRecord, recordIn } from "./records.ts";
 import { clusterSettingsOf } from "./services.ts";
+import { withProtocol } from "../../state/registry/labels.ts";
 
 /** How long an update waits for an instance that has left, as in Nacos. */
 const retainedMs = 60_000;
@@ -76,7 +77,11 @@ export async function registerWithHeartbeats(
   await register(caller, key, (_, updated) => {
     const declared = updated(declarationOf(given, registryLimits.ttlMsDefault));
     const { ttlMs, keepDownMs } = heartbeatLease(declared);
-    return { declared: { ...declared, ttlMs }, session: null, health: { keepDownMs, checks: "" } };
+    return {
+      declared: withProtocol("nacos", { ...declared, ttlMs }),
+      session: null,
+      health: { keepDownMs, checks: "" },
+    };
   });
 }
 
@@ -113,7 +118,7 @@ export async function registerPersistent(
   // The checker may have been changed at another member.
   await caller.read({ consistency: "linearizable" });
   await register(caller, key, (_, updated) =>
-    persistent(caller, key, updated(declared), given.healthy ?? true),
+    persistent(caller, key, withProtocol("nacos", updated(declared)), given.healthy ?? true),
   );
 }
 

@@ -20,6 +20,7 @@ import { jsonItems, withCommas, within, type LongText } from "../../base/lib/lon
 import { effective, type Instance } from "../../state/registry/model.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import type { Gateway } from "../gateway.ts";
+import { versionOf, zoneOf } from "../../state/registry/labels.ts";
 
 const { limit: _, ...filters } = filterParameters;
 const query = { ...filters, namespace: name.optional() };
@@ -96,8 +97,8 @@ function targetOf(instance: Instance): TargetGroup {
     id: instance.id,
     status: shown.status,
     scheme: shown.scheme ?? "",
-    version: shown.version ?? "",
-    zone: shown.zone ?? "",
+    version: versionOf(shown) ?? "",
+    zone: zoneOf(shown) ?? "",
     // With a comma at both ends, a rule can match `,blue,` wherever the tag stands.
     tags: tags.length === 0 ? "" : `,${tags.join(",")},`,
     ...Object.fromEntries(givenMetadata(shown).map(([key, value]) => [`metadata_${labelName(key)}`, value])),

@@ -15,6 +15,7 @@ import { any, clusterLoadAssignment, packed, type LocalityLbEndpoints } from "./
 import type { Wanted } from "./names.ts";
 import { OtherRegions, type FarInstance } from "./other-regions.ts";
 import { typeUrls } from "./resources.ts";
+import { zoneOf } from "../../state/registry/labels.ts";
 
 /** What all assignments of a member share. */
 interface Shared {
@@ -89,7 +90,7 @@ class AssignmentTopic implements Topic<Assignment> {
     const [hosts, zones] = [new Set<string>(), new Set<string | null>()];
     for (const { declared } of instances) {
       if (isIP(declared.host) === 0) hosts.add(declared.host);
-      zones.add(declared.zone);
+      zones.add(zoneOf(declared));
     }
     for (const { instance } of far) if (isIP(instance.declared.host) === 0) hosts.add(instance.declared.host);
     this.#watch(hosts);

@@ -11,6 +11,7 @@ import { effective, type Declaration, type Instance } from "../../state/registry
 import { forEachInSteps, groupInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import { healthStatuses, type LbEndpoint, type LocalityLbEndpoints } from "./messages.ts";
 import type { FarInstance } from "./other-regions.ts";
+import { versionOf, zoneOf } from "../../state/registry/labels.ts";
 
 interface Listed {
   readonly declared: Declaration;
@@ -46,7 +47,7 @@ export function* endpointsOf(
   const byRank = Map.groupBy(all, ({ far }) => far?.rank ?? 0);
   const listed = byRank.get(0) ?? [];
   const ranks = [...byRank.keys()].filter((rank) => rank > 0).sort((left, right) => left - right);
-  const parts = partsOf(split, listed.filter(isCallable), ({ declared }) => declared.version);
+  const parts = partsOf(split, listed.filter(isCallable), ({ declared }) => versionOf(declared));
   yield;
   const called = new Set(parts.flatMap((part) => part.instances));
   yield;
@@ -59,7 +60,7 @@ export function* endpointsOf(
     parts.map((part) => inZone(part, zone)),
     parts.map((part) => without(part, inZone(part, zone))),
     [{ percent: 100, instances: up }],
-    ...ranks.map((rank) => partsOf(split, byRank.get(rank)!, ({ declared }) => declared.version)),
+    ...ranks.map((rank) => partsOf(split, byRank.get(rank)!, ({ declared }) => versionOf(declared))),
     [{ percent: 100, instances: notUp }],
   ];
   const used = priorities
@@ -101,7 +102,7 @@ function isCallable(listed: Listed): boolean {
 
 /** The instances in the caller's zone, or all if there are none. So each version gets its share in every zone. */
 function inZone(part: Part<Listed>, zone: string): Part<Listed> {
-  const near = part.instances.filter(({ declared }) => zone !== "" && declared.zone === zone);
+  const near = part.instances.filter(({ declared }) => zone !== "" && zoneOf(declared) === zone);
   return near.length > 0 ? { ...part, instances: near } : part;
 }
 
@@ -124,12 +125,12 @@ function* localitiesOf(
 ): Steps<readonly LocalityLbEndpoints[]> {
   const sum = instances.reduce((before, one) => before + weightOf(one), 0);
   const factor = percent === null ? 1 : (percent * weightOfPercent) / sum;
-  const localities = yield* groupInSteps(instances, ({ far, declared: { zone, weight, version } }) =>
-    joinNames(far?.region ?? "", zone ?? "", String(weight), version ?? ""),
+  const localities = yield* groupInSteps(instances, ({ far, declared }) =>
+    joinNames(far?.region ?? "", zoneOf(declared) ?? "", String(declared.weight), versionOf(declared) ?? ""),
   );
   return [...localities.values()].map((members) => {
     const { declared, far } = members[0]!;
-    const { zone, version } = declared;
+    const [zone, version] = [zoneOf(declared), versionOf(declared)];
     const weight = Math.max(1, Math.round(weightOf(members[0]!) * factor));
     // After a change of this name clients would connect again, so it does not depend on other instances or the split.
     const subZone = `weight-${declared.weight}${version === null ? "" : ` version-${version}`}`;

@@ -10,7 +10,7 @@ import { isInForce } from "../../state/common/versions.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { announcedBy } from "../../serving/provider-keys.ts";
 import { withOrigin } from "../common/keys/copied-keys.ts";
-import { describedInstance } from "../common/keys/described-instance.ts";
+import { instanceToPut } from "../common/keys/described-instance.ts";
 import { stillDrained } from "../common/keys/drained-providers.ts";
 import {
   hasPermission,
@@ -153,7 +153,7 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
   const accessList = resolved(wishedList, path, by.identities);
   const lease = (kind & kinds.ephemeral) !== 0 ? by.session.name : "";
   const name = nodeName(path);
-  const described = describedInstance(path.slice(1), data ?? noData, lease !== "");
+  const described = instanceToPut("zookeeper", path.slice(1), data ?? noData, lease !== "");
   const instance = withOrigin(announcedBy(by.caller, { name, lease, instance: described }), () =>
     linkOfSession(by.registry, lease),
   );
@@ -251,7 +251,7 @@ function readSetData(request: JuteReader, by: Writer): Write {
   const permit = permitOf(by, checkPath(path), permissions.write);
   // A node that this member has not seen yet may be ephemeral.
   const hasLease = by.registry.key(nodeName(path))?.lease !== "";
-  const recognised = describedInstance(path.slice(1), data ?? noData, hasLease);
+  const recognised = instanceToPut("zookeeper", path.slice(1), data ?? noData, hasLease);
   const described = announcedBy(by.caller, { name: nodeName(path), instance: recognised });
   mustWrite(by.caller, path, described);
   const instance = withOrigin(stillDrained(by.registry, nodeName(path), described), () =>

@@ -7,7 +7,7 @@
 
 import { unescape } from "node:querystring";
 import { z } from "zod";
-import { permanentMark } from "../../base/lib/reserved.ts";
+import { permanentMark, consulMark } from "../../base/lib/reserved.ts";
 import { hostAndPort, hostOfUrl } from "../../base/lib/host-and-port.ts";
 import {
   checkStatuses,
@@ -24,7 +24,7 @@ import type { Declaration, Instance, InstanceStatus } from "../../state/registry
 import { parseStored } from "../input/json.ts";
 
 export const marks = {
-  consul: "rollcall.consul",
+  consul: consulMark,
   service: "rollcall.consul.service",
   results: "rollcall.consul.results",
   /** Before the rule `consulCheckList`: `CHECK@NODE`, for the only check. */

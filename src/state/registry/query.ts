@@ -5,6 +5,7 @@
 import { effective, type Declaration, type Instance } from "./model.ts";
 import { statusCause } from "./status.ts";
 import type { InstanceFilter } from "./view.ts";
+import { versionOf, zoneOf } from "./labels.ts";
 
 /** The conditions that a filter leaves out. */
 export const noConditions: InstanceFilter = {
@@ -19,8 +20,8 @@ export function matches(instance: Instance, filter: InstanceFilter): boolean {
   const shown = effective(instance);
   return (
     (filter.statuses === null || filter.statuses.includes(shown.status)) &&
-    (filter.version === null || filter.version === shown.version) &&
-    (filter.zone === null || filter.zone === shown.zone) &&
+    (filter.version === null || filter.version === versionOf(shown)) &&
+    (filter.zone === null || filter.zone === zoneOf(shown)) &&
     filter.tags.every((tag) => shown.tags.includes(tag)) &&
     filter.metadata.every((pair) => hasPair(shown, pair))
   );
@@ -43,10 +44,11 @@ export function mismatches(instance: Instance, filter: InstanceFilter): readonly
     const status = shown.status + statusOrigin(instance);
     reasons.push(wanted === "up" ? status : `status is ${status}, wanted ${wanted}`);
   }
+  const labels = { version: versionOf(shown), zone: zoneOf(shown) };
   for (const name of ["version", "zone"] as const) {
     const wanted = filter[name];
-    if (wanted !== null && wanted !== shown[name]) {
-      reasons.push(`${name} is ${quote(shown[name])}, wanted ${quote(wanted)}`);
+    if (wanted !== null && wanted !== labels[name]) {
+      reasons.push(`${name} is ${quote(labels[name])}, wanted ${quote(wanted)}`);
     }
   }
   for (const tag of filter.tags) {

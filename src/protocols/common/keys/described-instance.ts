@@ -11,13 +11,14 @@ import { keyRoots, type DescribedInstance, type Key } from "../../../state/keysp
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { environmentName, withEnvironment } from "./environments.ts";
 import { frameworks, type KeyNames } from "./frameworks.ts";
+import { withProtocol } from "../../../state/registry/labels.ts";
 
 const patterns = frameworks.map((framework) => ({ parts: framework.key.split("/"), framework }));
 
 const decoder = new TextDecoder();
 
 /**
- * `key`: without the root of the protocol. Pass the result on as `Put.instance`. A key without a lease registers no
+ * `key`: without the root of the protocol. A key without a lease registers no
  * instance. But the framework's consumers call its address, so it needs the right for the service too.
  */
 export function describedInstance(
@@ -33,7 +34,16 @@ export function describedInstance(
   return isValid && declarationFault(declared, registryLimits) === null ? described : undefined;
 }
 
-/** The same for a key with its root. ZooKeeper's nodes have their depth after the root. */
+/** The same as `Put.instance` takes it: marked with the protocol of the key. */
+export function instanceToPut(
+  protocol: "etcd" | "zookeeper" | "consul",
+  ...key: Parameters<typeof describedInstance>
+): DescribedInstance | undefined {
+  const described = describedInstance(...key);
+  return described && { ...described, declared: withProtocol(protocol, described.declared) };
+}
+
+/** `describedInstance` for a key with its root. ZooKeeper's nodes have their depth after the root. */
 export function describedByKey({ name, value }: Pick<Key, "name" | "value">): DescribedInstance | undefined {
   const start = name.indexOf("/", name.startsWith(keyRoots.zookeeper) ? keyRoots.zookeeper.length : 0);
   return describedInstance(name.slice(start + 1), value);

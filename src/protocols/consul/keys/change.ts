@@ -14,7 +14,7 @@ import {
   type Operation,
   type Put,
 } from "../../../state/keyspace/model.ts";
-import { describedInstance } from "../../common/keys/described-instance.ts";
+import { instanceToPut } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
 import { ReadBudget } from "../../common/read-budget.ts";
 import { compareText } from "../../../base/lib/names.ts";
@@ -342,7 +342,7 @@ function write(
   const after = { ...wanted, lockDelayMs };
   const lease = session === "" ? "" : keyRoots.consul + session;
   const key = keyRoots.consul + name;
-  const instance = stillDrained(caller.view, key, describedInstance(name, value, session !== ""));
+  const instance = stillDrained(caller.view, key, instanceToPut("consul", name, value, session !== ""));
   return {
     operations: [{ kind: "put", name: key, value: packContent(after), lease, instance }],
     after: { ...after, createRevision: present?.createRevision ?? pending, modRevision: pending },

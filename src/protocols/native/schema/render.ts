@@ -26,6 +26,8 @@ import { isSuspect, statusCause } from "../../../state/registry/status.ts";
 import type { HistoryEvent, RegistryView, ServiceSummary } from "../../../state/registry/view.ts";
 import type { Caller, SuccessOf, ServingCore } from "../../../serving/contract.ts";
 import { checksJson, serviceCheckJson } from "./checks.ts";
+import { protocolOf, versionOf, zoneOf } from "../../../state/registry/labels.ts";
+import { protocolMark } from "../../../base/lib/reserved.ts";
 
 /**
  * An instance as lists and watches show it. It depends on the instance alone, so it can be encoded once for
@@ -34,6 +36,9 @@ import { checksJson, serviceCheckJson } from "./checks.ts";
 export function instanceJson(instance: Instance): InstanceJson {
   const { declared, override, checks } = instance;
   const shown = effective(instance);
+  const protocol = protocolOf(instance);
+  const metadata =
+    protocol === null ? shown.metadata : shown.metadata.filter(([key]) => key !== protocolMark);
   const statusReason = (override?.status ?? null) === null ? statusCause(instance) : null;
   return {
     namespace: instance.namespace,
@@ -42,11 +47,12 @@ export function instanceJson(instance: Instance): InstanceJson {
     host: shown.host,
     port: shown.port,
     scheme: shown.scheme ?? undefined,
-    version: shown.version ?? undefined,
-    zone: shown.zone ?? undefined,
+    version: versionOf(shown) ?? undefined,
+    zone: zoneOf(shown) ?? undefined,
+    protocol: protocol ?? undefined,
     weight: shown.weight,
     tags: shown.tags,
-    metadata: Object.fromEntries(shown.metadata),
+    metadata: Object.fromEntries(metadata),
     status: shown.status,
     statusReason: statusReason ?? undefined,
     ttlMs: shown.ttlMs,

@@ -3,7 +3,7 @@
 import { keyRoots, prefixRange, type Key, type Put } from "../../../state/keyspace/model.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { entryOf, packContent, sameHeadAs } from "../../consul/keys/entry.ts";
-import { describedInstance } from "../../common/keys/described-instance.ts";
+import { describedInstance, instanceToPut } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
 import { rangeAfter, type Entry, type Store } from "./store.ts";
 
@@ -13,7 +13,12 @@ export function putKeepingLease(
   { name, key, value }: { readonly name: string; readonly key: string; readonly value: Uint8Array },
   present: Key | null,
 ): Put {
-  const described = describedInstance(key, value, Boolean(present?.lease));
+  const protocol = name.startsWith(keyRoots.etcd)
+    ? "etcd"
+    : name.startsWith(keyRoots.consul)
+      ? "consul"
+      : "zookeeper";
+  const described = instanceToPut(protocol, key, value, Boolean(present?.lease));
   return { kind: "put", name, value, instance: stillDrained(caller.view, name, described) };
 }
 

@@ -6,7 +6,7 @@ import type { Caller } from "../../../serving/contract.ts";
 import { allKeysResource, keyResource } from "../../../serving/key-resources.ts";
 import { needsOfProviderKey } from "../../../serving/command-rights.ts";
 import { announcedBy } from "../../../serving/provider-keys.ts";
-import { describedInstance } from "../../common/keys/described-instance.ts";
+import { instanceToPut } from "../../common/keys/described-instance.ts";
 import { hasPermission, permissions, tokenIdentities } from "../../zookeeper/access-lists.ts";
 import { writerOf, unscopedView } from "../../zookeeper/client.ts";
 import { ZooKeeperError } from "../../zookeeper/errors.ts";
@@ -94,7 +94,10 @@ function hasKeys(caller: Caller, range: KeyRange): boolean {
 function creation(caller: Caller, path: string, value: Uint8Array): Change {
   const name = nodeName(path);
   caller.must("write", keyResource(name)!);
-  const instance = announcedBy(caller, { name, instance: describedInstance(path.slice(1), value, false) });
+  const instance = announcedBy(caller, {
+    name,
+    instance: instanceToPut("zookeeper", path.slice(1), value, false),
+  });
   for (const need of needsOfProviderKey(caller, { name, instance })) caller.must(...need);
   const parentPath = parentOf(path);
   const parent = unscopedView(caller).key(nodeName(parentPath));
