@@ -96,4 +96,4 @@ CALLS says what each version gets now. ${rollcall} history SERVICE says who has 
   ${rollcall} split payments v1=95 v2=5     and nothing for any other version
   ${rollcall} split payments v3=0 --create  v3 can be deployed, and gets no calls yet
   ${rollcall} split payments --clear
-The Node client, gRPC and Envoy follow the split. Programs that read the list themselves do not.`;
+The Node client, gRPC and Envoy follow the split. Clients of Nacos, Consul and DNS SRV follow it if they balance by weight.`;

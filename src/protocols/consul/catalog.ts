@@ -43,6 +43,7 @@ import {
 import { nodeNamed, nodeRecord, servicesOn, isRegistered } from "./lookup.ts";
 import { isSameName } from "./machine.ts";
 import { consulService, machineChecksJson } from "./members.ts";
+import { scaleFor, splitOf, weightedIfUp, type Scale } from "../common/split-weights.ts";
 
 export async function healthService(call: ConsulCall): Promise<HttpResponse> {
   if (goFlag(call.query.get("passing") || "true") === null)
@@ -51,27 +52,39 @@ export async function healthService(call: ConsulCall): Promise<HttpResponse> {
   const isPassingOnly = hasFlag(call, "passing");
   const isListed = (checks: readonly CheckJson[]): boolean =>
     !isPassingOnly || checks.every(({ Status }) => Status === "passing");
-  const describe = (now: ConsulCall, instance: Instance): readonly object[] => {
+  const describe: Describe = (now, instance, scale) => {
     const { node } = factsOf(instance);
     const Checks = [...nodeChecksJson(now, node, instance), ...checksJson(instance)];
     if (!isListed(Checks)) return [];
-    return [{ Node: nodeJson(now, node, instance), Service: serviceJson(instance), Checks }].filter(isKept);
+    return [{ Node: nodeJson(now, node, instance), Service: serviceJson(instance, scale), Checks }];
   };
-  return respondForInstances(call, describe, (now) =>
+  return respondForInstances(call, describe, isKept, (now) =>
     consulService(now).filter((server) => isListed(server.Checks) && isKept(server)),
   );
 }
 
-/** Responds with the items that `describe` makes of each instance of the service in the path, or with the members. */
+type Describe = (now: ConsulCall, instance: Instance, scale?: Scale) => readonly object[];
+
+/**
+ * Responds with the items that `describe` makes of each instance of the service in the path, or with the members. A
+ * traffic split shares the calls among the instances that are kept, so `isKept` sees the stored weights.
+ */
 function respondForInstances(
   call: ConsulCall,
-  describe: (now: ConsulCall, instance: Instance) => readonly object[],
+  describe: Describe,
+  isKept: (item: object) => boolean,
   describeServers: (now: ConsulCall) => readonly object[] = () => [],
 ): Promise<HttpResponse> {
   function* list(now: ConsulCall): LongText {
     if (isOfServers(now)) return yield* jsonText(describeServers(now).values());
-    const instances = yield* instancesFor(now);
-    yield* jsonText(itemsOf(instances, (instance) => describe(now, instance)));
+    const named = instancesNamed(now.caller.view, now.namespace, serviceIn(now));
+    const split = splitOf(now.caller.view, named);
+    const instances = yield* meantAmong(now, named);
+    if (split.length === 0)
+      return yield* jsonText(itemsOf(instances, (instance) => describe(now, instance).filter(isKept)));
+    const kept = yield* filterInSteps(instances, (instance) => describe(now, instance).some(isKept));
+    const scale = yield* scaleFor(split, kept.values().map(weightedIfUp));
+    yield* jsonText(itemsOf(kept, (instance) => describe(now, instance, scale)));
   }
   return isOfServers(call)
     ? respondWithServers(call, list, "", serviceIn(call))
@@ -94,7 +107,8 @@ export async function catalogService(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.catalogService);
   return respondForInstances(
     call,
-    (now, instance) => [onNodeJson(now, instance)].filter(isKept),
+    (now, instance, scale) => [onNodeJson(now, instance, scale)],
+    isKept,
     (now) =>
       consulService(now)
         .map(({ Node, Service }) => catalogJson(Node, Service))
@@ -107,13 +121,13 @@ function isOfServers(call: ConsulCall): boolean {
   return call.region === undefined && isSameName(serviceIn(call), "consul") && !isRegistered(call, "consul");
 }
 
-function onNodeJson(call: ConsulCall, instance: Instance) {
-  return catalogJson(nodeJson(call, factsOf(instance).node, instance), serviceJson(instance));
+function onNodeJson(call: ConsulCall, instance: Instance, scale?: Scale) {
+  return catalogJson(nodeJson(call, factsOf(instance).node, instance), serviceJson(instance, scale));
 }
 
 export function healthChecks(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.check);
-  return respondForInstances(call, (_, instance) => checksJson(instance).filter(isKept));
+  return respondForInstances(call, (_, instance) => checksJson(instance), isKept);
 }
 
 export function healthState(call: ConsulCall): Promise<HttpResponse> {
@@ -288,12 +302,10 @@ function serviceIn({ names }: ConsulCall): string {
   return service;
 }
 
-/** The instances of the service that the path names, with all tags and the node metadata of the query. */
-function* instancesFor(call: ConsulCall): Steps<readonly Instance[]> {
+/** The instances with all tags and the node metadata of the query. */
+function* meantAmong(call: ConsulCall, named: readonly Instance[]): Steps<readonly Instance[]> {
   const tags = call.query.getAll("tag").map((tag) => tag.toLowerCase());
   const isMeant = isMeantNode(call);
-  const { caller, namespace } = call;
-  const named = instancesNamed(caller.view, namespace, serviceIn(call));
   const instances = yield* filterInSteps(
     named,
     (instance) =>

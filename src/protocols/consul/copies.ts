@@ -9,6 +9,7 @@ import { copiedOf, ownFactsOf, serviceAddressesOf, storedCopy, type Copied } fro
 import { definitionJson, withRepeats } from "./instances.ts";
 import { serviceShape } from "./definition-schemas.ts";
 import { describeService, hasLabels, hostOfNode } from "./service-definitions.ts";
+import { withoutScaledMark } from "../common/split-weights.ts";
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -40,7 +41,7 @@ export function fromConsul(
     weight,
     tags,
     zone: zone ?? undefined,
-    metadata: { ...given.Meta, ...markFor(copied) },
+    metadata: { ...withoutScaledMark(given.Meta), ...markFor(copied) },
   };
 }
 

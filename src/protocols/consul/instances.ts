@@ -14,6 +14,8 @@ import { factsOf, isOfConsul, nodeAddressesOf, originalOf, serviceAddressesOf, t
 import { durationText } from "./go-values.ts";
 import { nodeRecord } from "./lookup.ts";
 import { agentMeta, machineId } from "./self-description.ts";
+import { withScaledMark, type Scale } from "../common/split-weights.ts";
+import { versionOf } from "../../state/registry/labels.ts";
 
 /** With `service`, the node as that service has it: see `describesNode`. */
 export function nodeJson(call: ConsulCall, name: string, service?: Instance) {
@@ -131,7 +133,8 @@ export function definitionJson(
   };
 }
 
-export function serviceJson(instance: Instance) {
+/** With `scale`, the weights show a traffic split. */
+export function serviceJson(instance: Instance, scale?: Scale) {
   const facts = factsOf(instance);
   const addresses = originalOf(instance).addresses ?? serviceAddressesOf(instance);
   const isOfAgent = isOfConsul(instance) && !facts.isExternal;
@@ -139,13 +142,33 @@ export function serviceJson(instance: Instance) {
   const namespace = isCopy(instance.declared.metadata)
     ? instance.namespace.replace(/@[^@]*$/, "")
     : instance.namespace;
+  const definition = definitionJson(
+    { ...effective(instance), tags: tagsOf(instance) },
+    facts,
+    addresses,
+    isOfAgent,
+  );
   return {
     ID: facts.id,
     Service: instance.service,
-    ...definitionJson({ ...effective(instance), tags: tagsOf(instance) }, facts, addresses, isOfAgent),
+    ...definition,
+    ...(scale && scaledJson(definition, versionOf(instance.declared), scale)),
     ...(namespace !== "default" && { Namespace: namespace }),
     CreateIndex: instance.incarnation,
     ModifyIndex: instance.revision,
+  };
+}
+
+function scaledJson(
+  { Meta, Weights }: ReturnType<typeof definitionJson>,
+  version: string | null,
+  scale: Scale,
+) {
+  const Passing = scale({ version, weight: Weights.Passing });
+  const Warning = scale({ version, weight: Weights.Warning });
+  return {
+    Meta: withScaledMark(Meta, [Passing, Weights.Passing], [Warning, Weights.Warning]),
+    Weights: { Passing, Warning },
   };
 }
 

@@ -14,6 +14,7 @@ import { isWildcardAddress } from "./definition-fields.ts";
 import type { ServiceFields } from "./definition-schemas.ts";
 import { storedProxy, type Facts } from "./facts.ts";
 import { isZero } from "./go-values.ts";
+import { unscaled, withoutScaledMark } from "../common/split-weights.ts";
 
 export interface Described {
   readonly declared: Declaration;
@@ -31,10 +32,19 @@ export function describeService(
     throw new RollcallError("invalid_argument", `Invalid service address: no client can reach ${Address}`);
   const host = hostIn(Address) ?? nodeHost;
   const tags = [...new Set(Tags)].filter((tag) => tag !== "");
-  const { Passing: weight, Warning: warningWeight } =
-    Weights && Weights.Passing + Weights.Warning > 0 ? Weights : { Passing: 1, Warning: 1 };
+  const weights = [Weights?.Passing ?? 0, Weights?.Warning ?? 0].map((one, i) =>
+    unscaled(one, given.Meta, i),
+  );
+  const [weight = 1, warningWeight = 1] = weights[0]! + weights[1]! > 0 ? weights : [];
   return {
-    declared: declare({ ...given, host, port: given.Port, tags, weight }),
+    declared: declare({
+      ...given,
+      Meta: withoutScaledMark(given.Meta),
+      host,
+      port: given.Port,
+      tags,
+      weight,
+    }),
     facts: {
       ...identity,
       ...(Address === "" ? { isAtNode: true } : Address !== host && { address: Address }),

@@ -24,6 +24,10 @@ import { inTurns } from "../../serving/long-work.ts";
 import { AliasAddresses } from "./alias-addresses.ts";
 import { domainOf, labelOfIp, meaningOf, type Meaning } from "./names.ts";
 import { hostOfRegisteredNode } from "./nodes.ts";
+import { scaleFor, splitOf, weightedIfUp, type Scale } from "../common/split-weights.ts";
+import { versionOf } from "../../state/registry/labels.ts";
+import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
+import type { MachineView } from "../../state/machine/view.ts";
 
 /**
  * How long resolvers may keep an answer, seconds, even a negative one. Short, because nothing notifies them that an
@@ -92,15 +96,18 @@ async function ownRecords(query: RecordQuery): Promise<Records> {
       return known(hostTypes.has(type) ? hostRecords(question, [{ host, port: 0, weight: 1 }]) : []);
     }
     case "service": {
-      const found = await inTurns(findInstances(view, meaning), caller);
+      const { found, split } = await inTurns(findInstances(view, meaning), caller);
       if (found.length === 0 && !isOfServers(meaning)) return unknownName;
       const some = part(found, instancesMax, random);
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
-      const declared =
-        found.length === 0 ? await consulServers(member) : finish(ordered(some, order)).map(effective);
+      const chosen = finish(ordered(some, order)).map(effective);
+      const declared = found.length === 0 ? await consulServers(member) : chosen;
       if (hostTypes.has(type)) return known(hostRecords(question, declared));
       // One type is enough for ANY (RFC 8482, 4.1).
-      return ["SRV", "ANY"].includes(type) ? serviceRecords(name, domain, declared) : known([]);
+      if (!["SRV", "ANY"].includes(type)) return known([]);
+      if (split.length === 0) return serviceRecords(name, domain, declared);
+      const scale = await inTurns(scaleFor(split, found.values().map(weightedIfUp)), caller);
+      return serviceRecords(name, domain, scaledTargets(chosen, scale));
     }
   }
 }
@@ -142,6 +149,13 @@ function known(answers: readonly Answer[]): Records {
 /** The facts about an instance that go into records. */
 type Target = Pick<Declaration, "host" | "port" | "weight">;
 
+/** HAProxy divides the weight of a record by 256 and rounds up, so the weights are multiples of 256 if they fit. */
+function scaledTargets(instances: readonly Declaration[], scale: Scale): readonly Target[] {
+  const weights = instances.map((one) => scale({ version: versionOf(one), weight: one.weight }));
+  const factor = Math.min(256, Math.floor(65_535 / Math.max(...weights)));
+  return instances.map(({ host, port }, i) => ({ host, port, weight: weights[i]! * factor }));
+}
+
 /** Consul lists its servers as a service. Here these are the members that are up. If none is known to be, it is this one. */
 async function consulServers(member: MemberFacts): Promise<readonly Target[]> {
   const all = await serversOf(member);
@@ -166,26 +180,28 @@ async function hostOfNode({ core }: Caller, name: string): Promise<string | null
 
 /** DNS does not distinguish cases, and resolvers may change them at random. */
 function* findInstances(
-  registry: RegistryView,
+  registry: MachineView,
   meaning: Extract<Meaning, { kind: "service" }>,
-): Steps<readonly Instance[]> {
+): Steps<{ readonly found: readonly Instance[]; readonly split: TrafficSplit }> {
   const { namespace: written, candidates } = meaning;
   const namespace = registry.serviceCount(written) > 0 ? written : written.toLowerCase();
   for (const { service, tag } of candidates) {
     const wanted = tag?.toLowerCase();
     const hasTag = (instance: Instance): boolean =>
       effective(instance).tags.some((one) => one.toLowerCase() === wanted);
-    const instances = yield* filterInSteps(
-      instancesNamed(registry, namespace, service),
+    const named = instancesNamed(registry, namespace, service);
+    const split = splitOf(registry, named);
+    const found = yield* filterInSteps(
+      named,
       (instance) =>
         statusOf(instance) === "up" &&
         (wanted === undefined || hasTag(instance)) &&
         fitsInDns(instance.declared.host) &&
         isNodeUp(registry, instance),
     );
-    if (instances.length > 0) return instances;
+    if (found.length > 0) return { found, split };
   }
-  return [];
+  return { found: [], split: [] };
 }
 
 /** False if its node is in maintenance, or has a critical check. From the rule `nodeStatus` on, its status says so. */

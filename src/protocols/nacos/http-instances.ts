@@ -29,6 +29,7 @@ import * as registrations from "./registrations.ts";
 import { currentList, infoForHttp, withLongHosts } from "./service-info.ts";
 import { serviceExists } from "./services.ts";
 import { UdpPushes } from "./udp-pushes.ts";
+import { unscaled, withoutScaledMark } from "../common/split-weights.ts";
 
 /** A JSON object, or `a=b,c=d`. Undefined if the parameter is missing. */
 export function metadataIn(parameters: Parameters): Record<string, string> | undefined {
@@ -96,9 +97,9 @@ export async function replaceUpdate(call: NacosCall): Promise<HttpResponse> {
   // Validates the address and the metadata.
   declarationOf(given, 30_000);
   const update = {
-    weight: given.weight ?? 1,
+    weight: unscaled(given.weight ?? 1, given.metadata),
     enabled: given.enabled ?? true,
-    metadata: given.metadata ?? {},
+    metadata: withoutScaledMark(given.metadata ?? {}),
   };
   const key = keyAt(place, given);
   if (!(await registrations.update(call.caller, key, () => update, { endsDrain: given.enabled === true }))) {
@@ -121,9 +122,9 @@ export async function patchUpdate(call: NacosCall): Promise<HttpResponse> {
     call.caller,
     key,
     (earlier) => ({
-      weight: weight ?? earlier.weight,
+      weight: weight === undefined ? earlier.weight : unscaled(weight, metadata),
       enabled: enabled ?? earlier.enabled,
-      metadata: metadata ?? earlier.metadata,
+      metadata: withoutScaledMark(metadata ?? earlier.metadata),
     }),
     { endsDrain: enabled === true },
   );
@@ -153,7 +154,7 @@ async function updateMetadata(
   const { parameters, caller } = call;
   const place = placeIn(call);
   parameters.required("metadata");
-  const given = metadataIn(parameters) ?? {};
+  const given = withoutScaledMark(metadataIn(parameters) ?? {});
   const { instances } = parseWith(addresses, {
     instances: parseForeignJson(parameters.text("instances") || "[]"),
   });

@@ -13,6 +13,7 @@ import {
 import { parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { groupedName, type NacosService } from "./names.ts";
+import { unscaled, withoutScaledMark } from "../common/split-weights.ts";
 
 export const defaultCluster = "DEFAULT";
 
@@ -89,8 +90,8 @@ export function idOf({ ip, port }: { readonly ip: string; readonly port: number 
 /** The fields of a registration, not validated yet. */
 export function registrationOf(given: GivenInstance) {
   const { ip, port, instanceId, clusterName } = given;
-  const [weight, enabled] = [given.weight ?? 1, given.enabled ?? true];
-  const { version, metadata } = splitVersion(given.metadata ?? {});
+  const [weight, enabled] = [unscaled(given.weight ?? 1, given.metadata), given.enabled ?? true];
+  const { version, metadata } = splitVersion(withoutScaledMark(given.metadata ?? {}));
   return {
     host: withoutBrackets(ip),
     port,

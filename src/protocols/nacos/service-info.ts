@@ -3,11 +3,14 @@
 import type { MachineView } from "../../state/machine/view.ts";
 import { hostOf, type Host } from "./instances.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { filterInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
+import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { listTime } from "./list-clock.ts";
 import { groupedName, registryServiceName, type Place } from "./names.ts";
 import { findServiceRecord } from "./services.ts";
+import { scaleFor, splitOf, withScaledMark, type Weighted } from "../common/split-weights.ts";
+import { versionOf } from "../../state/registry/labels.ts";
+import type { Instance } from "../../state/registry/model.ts";
 
 /** What a client wants of a service. */
 export interface Wanted extends Place {
@@ -16,7 +19,7 @@ export interface Wanted extends Place {
   readonly healthyOnly: boolean;
 }
 
-/** Includes disabled instances. */
+/** For operators: includes disabled instances, and has the stored weights. */
 export function allHosts(registry: MachineView, { namespace, service }: Place): Steps<Host[]> {
   return mapInSteps(registry.instances(namespace, registryServiceName(service)), (instance) =>
     hostOf(instance, service),
@@ -32,17 +35,29 @@ interface Selection {
 export function* selectHosts(registry: MachineView, wanted: Wanted): Steps<Selection> {
   const threshold = findServiceRecord(registry, wanted)?.protectThreshold ?? -1;
   const clusters = new Set(wanted.clusters.split(",").filter((cluster) => cluster !== ""));
-  const hosts = yield* filterInSteps(
-    yield* allHosts(registry, wanted),
-    ({ enabled, clusterName }) => enabled && (clusters.size === 0 || clusters.has(clusterName)),
-  );
-  const healthy = hosts.filter((host) => host.healthy);
-  if (healthy.length / hosts.length <= threshold)
-    return {
-      hosts: yield* mapInSteps(hosts, (host) => ({ ...host, healthy: true })),
-      reachProtectionThreshold: true,
-    };
-  return { hosts: wanted.healthyOnly ? healthy : hosts, reachProtectionThreshold: false };
+  const instances = registry.instances(wanted.namespace, registryServiceName(wanted.service));
+  const split = splitOf(registry, instances);
+  const listed = yield* mapInSteps(instances, (instance) => {
+    const host = hostOf(instance, wanted.service);
+    return host.enabled && (clusters.size === 0 || clusters.has(host.clusterName))
+      ? { instance, host }
+      : undefined;
+  });
+  const healthy = listed.filter(({ host }) => host.healthy);
+  const reachProtectionThreshold = healthy.length / listed.length <= threshold;
+  const called = reachProtectionThreshold ? listed : healthy;
+  const scale = split.length === 0 ? null : yield* scaleFor(split, called.values().map(weightedOf));
+  const hosts = yield* mapInSteps(wanted.healthyOnly ? called : listed, (one) => {
+    const host = reachProtectionThreshold ? { ...one.host, healthy: true } : one.host;
+    if (scale === null) return host;
+    const weight = scale(weightedOf(one));
+    return { ...host, weight, metadata: withScaledMark(host.metadata, [weight, host.weight]) };
+  });
+  return { hosts, reachProtectionThreshold };
+}
+
+function weightedOf({ instance, host }: { readonly instance: Instance; readonly host: Host }): Weighted {
+  return { version: versionOf(instance.declared), weight: host.weight };
 }
 
 /** Clients keep a list under the clusters that they asked for. `lastRefTime` comes from `list-clock.ts`. */

@@ -157,6 +157,8 @@ export const ruleVersions = {
   renewableLogins: 10,
   /** Members report which credentials their clients use. */
   credentialReports: 10,
+  /** Lists show a traffic split as scaled weights, which an older member would store if a program wrote them back. */
+  splitsInWeights: 10,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;
