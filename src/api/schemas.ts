@@ -698,6 +698,12 @@ export const clientList = z
           .describe(
             "For a consumer. `list`: it has only fetched many services at once, so it may not call this one.",
           ),
+        followsSplit: z
+          .enum(["always", "ifNodeClient", "ifWeighted", "never"])
+          .optional()
+          .describe(
+            "For a consumer: whether it follows a traffic split, as far as its protocol tells. `ifWeighted`: if it balances by the listed weights.",
+          ),
       }),
     ),
     total: z.int().describe("How many there are without the limit."),

@@ -7,7 +7,13 @@ import type { Cluster, Json, LargestUsers, ServiceJson, ClientList } from "../ap
 import { isFromOutside, problemsOf, type Survey, type View } from "../api/diagnosis/cluster.ts";
 import { problemsOfInstance } from "../api/diagnosis/service.ts";
 import { mayExplain } from "../api/diagnosis/speed.ts";
-import { problemsOfSplit } from "../api/diagnosis/split.ts";
+import {
+  doubtfulAmong,
+  doubtsInWords,
+  problemsOfSplit,
+  sharesOf,
+  type VersionShare,
+} from "../api/diagnosis/split.ts";
 import { isAboutRoom, withLargestUsers } from "../api/diagnosis/usage.ts";
 import type { Verdict } from "../api/diagnosis/verdict.ts";
 import type { Api } from "./api.ts";
@@ -22,6 +28,7 @@ import {
   problemsOfToken,
   unsureCredentialsInWords,
 } from "../api/diagnosis/teams.ts";
+import { servicePath } from "../client/paths.ts";
 
 /** A member that takes longer to respond is reported as a problem, milliseconds. */
 const responseMs = 800;
@@ -145,20 +152,39 @@ export async function examineServices(api: Api, namespace: string): Promise<read
  */
 export const lookedAtMax = 100;
 
+/** A service that has a traffic split. */
+export interface SplitService {
+  readonly namespace: string;
+  readonly name: string;
+  readonly versions: readonly VersionShare[];
+}
+
+/** For each service its problems, and its shares if it has a split. */
 export async function examineInstances(
   api: Api,
   services: readonly ServiceJson[],
-): Promise<readonly Verdict[]> {
+): Promise<readonly { readonly problems: readonly Verdict[]; readonly split: SplitService | null }[]> {
   const outOfUse = ({ instances: { total, up } }: ServiceJson): number => Math.sign(total - up);
   const ordered = services.toSorted((left, right) => outOfUse(right) - outOfUse(left));
-  const problems = ordered.slice(0, lookedAtMax).map(async (service) => {
-    const { instances, trafficSplit } = await instancesOf(api, service.namespace, service.name);
-    return [
+  const examined = ordered.slice(0, lookedAtMax).map(async (service) => {
+    const { namespace, name } = service;
+    const { instances, trafficSplit } = await instancesOf(api, namespace, name);
+    const problems = [
       ...problemsOfSplit(service, trafficSplit, instances),
       ...instances.flatMap((instance) => problemsOfInstance(service, instance)),
     ];
+    return {
+      problems,
+      split: trafficSplit ? { namespace, name, versions: sharesOf(trafficSplit, instances) } : null,
+    };
   });
-  return (await Promise.all(problems)).flat();
+  return Promise.all(examined);
+}
+
+/** The recorded consumers that may not follow the split, or null if they could not be read, and the same in sentences. */
+export async function examineSplit(api: Api, { namespace, name, versions }: SplitService) {
+  const list = await ifOffered(api.get<ClientList>(`${servicePath(namespace, name)}/consumers`));
+  return { mayNotFollow: list && doubtfulAmong(list), doubts: doubtsInWords(list, versions) };
 }
 
 export async function examineAgents(

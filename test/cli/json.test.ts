@@ -52,8 +52,10 @@ const splitJson = z.strictObject({
       percent: z.int().nullable(),
       up: z.int(),
       callsPercent: z.number(),
+      evenPercent: z.number(),
     }),
   ),
+  mayNotFollow: schemas.clientList.shape.clients.nullable().optional(),
 });
 const written = z.strictObject({ revision: z.int() });
 const listedKey = z.strictObject({

@@ -1,12 +1,17 @@
-/** How the calls of a service are shared among its versions now, and which versions get none by mistake. */
+/**
+ * How a traffic split shares the calls of a service among its versions, which consumers may not follow it, and which
+ * versions get no calls by mistake.
+ */
 
-import type { InstanceJson, ServiceJson } from "../types.ts";
+import type { ClientList, ClusterClient, InstanceJson, ServiceJson } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { partsOf, sumOf, writeSplit, type TrafficSplitJson } from "../../base/lib/traffic-split.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { writeName } from "../../base/lib/written-names.ts";
 import { flagFor, titleOf } from "./service.ts";
 import { verdict, type Verdict } from "./verdict.ts";
+import { gapsIn } from "./clients.ts";
+import { printableLine } from "../../base/lib/printable.ts";
 
 export interface VersionShare {
   /** Null for instances without a version. */
@@ -15,8 +20,10 @@ export interface VersionShare {
   readonly percent: number | null;
   /** How many of its instances are up. */
   readonly up: number;
-  /** The percentage of the calls that it gets now: without instances that are up, its share goes to the others. */
+  /** The target: its percentage from consumers that follow the split. Without instances that are up, it is 0. */
   readonly callsPercent: number;
+  /** Its percentage from consumers that call all instances that are up equally often. */
+  readonly evenPercent: number;
 }
 
 type Facts = Pick<InstanceJson, "version" | "status" | "weight">;
@@ -45,6 +52,7 @@ export function sharesOf(
         percent: version === null ? null : (given?.[version] ?? null),
         up: up.filter(isOf).length,
         callsPercent: 100 * shares.reduce((sum, share) => sum + share, 0),
+        evenPercent: (100 * up.filter(isOf).length) / Math.max(1, up.length),
       };
     });
 }
@@ -56,6 +64,57 @@ function weightOf(instances: readonly Facts[]): number {
 /** Such as `5%` or `0.3%`. */
 export function percentInWords(percent: number): string {
   return `${Math.round(percent * 10) / 10}%`;
+}
+
+type Following = NonNullable<ClusterClient["followsSplit"]>;
+
+/** `hasWeights`: whether lists show splits as weights. Members cannot see how a client balances. */
+export function followingOf(protocol: string, hasWeights: boolean): Following {
+  if (protocol === "xds") return "always";
+  if (protocol === "native") return "ifNodeClient";
+  return hasWeights && ["nacos", "consul", "dns"].includes(protocol) ? "ifWeighted" : "never";
+}
+
+const doubts = [
+  ["never", "These consumers ignore the split"],
+  ["ifWeighted", "These consumers follow the split only if they balance by weight"],
+  ["ifNodeClient", "These consumers follow the split only if they use the Node client"],
+] as const satisfies readonly (readonly [Following, string])[];
+
+const consumersShown = 10;
+
+/** The consumers that may not follow a split. Prometheus calls no instance on behalf of users. */
+export function doubtfulAmong({ clients }: ClientList): readonly ClusterClient[] {
+  return clients
+    .map((one) => ({ ...one, followsSplit: one.followsSplit ?? followingOf(one.protocol, false) }))
+    .filter(({ protocol, followsSplit }) => followsSplit !== "always" && protocol !== "prometheus");
+}
+
+/** Why a split may miss its target, in sentences. Empty if all recorded consumers follow it. Null: they are not known. */
+export function doubtsInWords(
+  consumers: ClientList | null,
+  shares: readonly VersionShare[],
+): readonly string[] {
+  const doubtful = consumers === null ? [] : doubtfulAmong(consumers);
+  const sentences = doubts.flatMap(([following, words]) => {
+    const names = doubtful.filter(({ followsSplit }) => followsSplit === following).map(consumerInWords);
+    const more = names.length > consumersShown ? `, and ${names.length - consumersShown} more` : "";
+    return names.length === 0 ? [] : `${words}: ${names.slice(0, consumersShown).join(", ")}${more}.`;
+  });
+  sentences.push(...(consumers === null ? ["The consumers could not be read."] : gapsIn(consumers)));
+  const even = shares
+    .filter(({ up }) => up > 0)
+    .map(({ version, evenPercent }) => `${percentInWords(evenPercent)} to ${version ?? "no version"}`);
+  if (sentences.length > 0 && even.length > 0)
+    sentences.push(
+      `A consumer that ignores the split and calls all instances equally sends ${even.join(", ")}.`,
+    );
+  return sentences.map(printableLine);
+}
+
+function consumerInWords({ address, protocol, token, reads }: ClusterClient): string {
+  const details = [protocol, token !== null && `token ${token}`, reads === "list" && "reads many services"];
+  return `${address} (${details.filter(Boolean).join(", ")})`;
 }
 
 /** A version that was deployed after the split was set gets no calls if the split leaves nothing for it. */

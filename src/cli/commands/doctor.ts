@@ -4,21 +4,24 @@ import { isExplainedByAgents, problemsOfAgents } from "../../api/diagnosis/agent
 import { learnersInWords } from "../../api/diagnosis/cluster.ts";
 import type { Cluster, ServiceJson } from "../../api/types.ts";
 import { withServices } from "../../api/diagnosis/holds.ts";
-import { isStopped } from "../../api/diagnosis/service.ts";
+import { isStopped, titleOf } from "../../api/diagnosis/service.ts";
 import { requestsInWords } from "../../api/diagnosis/speed.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
+import type { Api } from "../api.ts";
 import { contextOf } from "../context.ts";
 import {
   examine,
   examineAgents,
   examineInstances,
   examineServices,
+  examineSplit,
   examineTeams,
   nameLargestUsers,
   examineAccess,
   lookedAtMax,
   ownRights,
+  type SplitService,
 } from "../examine.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
@@ -69,10 +72,18 @@ export function define(command: Command): void {
     const isWhole = cluster.members.every(({ reachable }) => reachable);
     const access = isWhole ? await examineAccess(api, await caller) : null;
     const { openAccess = [], unsure = "" } = access ?? {};
+    const ofInstances = await examineInstances(api, services).catch(orNone);
+    // These wait for every member too.
+    const splits = isWhole
+      ? await doubtfulSplits(
+          api,
+          ofInstances.flatMap(({ split }) => split ?? []),
+        )
+      : [];
     const problems = worstFirst([
       ...withServices([...general, ...problemsOfAgents(agents)], cluster, unexplained, Date.now()),
       ...(access?.problems ?? []),
-      ...(await examineInstances(api, services).catch(orNone)),
+      ...ofInstances.flatMap((one) => one.problems),
     ]);
     const ofAgents = agents.length === 0 ? "" : `, ${counted(agents.length, "agent")}`;
     const looked = `Looked at ${counted(cluster.members.length, "member")}${ofAgents} and ${servicesInWords(services)}.${unread}`;
@@ -85,7 +96,7 @@ export function define(command: Command): void {
       : cluster.members.find(({ id }) => id === cluster.member)?.clientUrl;
     const text =
       problems.length === 0
-        ? `${looked} ${notAsked.length === 0 && unsure === "" ? "All is well." : "Found no problem."}`
+        ? `${looked} ${notAsked.length + splits.length === 0 && unsure === "" ? "All is well." : "Found no problem."}`
         : `${looked}\n${inWords(problems, consoleUrl)}${server}`;
     const paragraphs = [
       text,
@@ -94,6 +105,7 @@ export function define(command: Command): void {
         ? `Overrides and traffic splits were checked for ${lookedAtMax} of the services.`
         : "",
       unsure,
+      ...splits.map(splitInWords),
       learnersInWords(cluster),
       ...[...load].map(([member, requests]) => requestsInWords(member, requests)),
       ...openAccess.map(({ state, advice }) => `${state}\n${advice}`),
@@ -106,6 +118,7 @@ export function define(command: Command): void {
       problems,
       ...(notAsked.length > 0 && { notAsked }),
       ...(unsure !== "" && { unsureOfCredentials: true }),
+      ...(splits.length > 0 && { splits: splits.map(({ doubts: _, ...split }) => split) }),
       ...(learners.length > 0 && { learners }),
       ...(load.size > 0 && { requests: Object.fromEntries(load) }),
     };
@@ -117,6 +130,17 @@ export function define(command: Command): void {
     // Holds may be off for good, and an exit status that is always 1 would hide every other problem.
     if (problems.some(({ code }) => code !== "holds_off")) throw new CommandFailure(exitCodes.failed, "");
   });
+}
+
+async function doubtfulSplits(api: Api, splits: readonly SplitService[]) {
+  const examined = await Promise.all(
+    splits.map(async (one) => ({ ...one, ...(await examineSplit(api, one)) })),
+  );
+  return examined.filter(({ doubts }) => doubts.length > 0);
+}
+
+function splitInWords(split: SplitService & { readonly doubts: readonly string[] }): string {
+  return [`The traffic split of ${titleOf(split)} may miss its target.`, ...split.doubts].join("\n");
 }
 
 function notAskedInWords(ids: readonly string[], { platform }: Cluster): string {
@@ -143,5 +167,6 @@ function inWords(problems: readonly Verdict[], consoleUrl: string | undefined): 
 
 const help = `
 The worst problem comes first, each with a link to the manual. The exit status is 1 if there is a problem.
-Notes follow on learners, on members that a tunnel does not reach, on the busiest clients, and on clients without a token
-or without TLS. They do not change the exit status. With --timeout, each member gets that long to respond.`;
+Notes follow on learners, on members that a tunnel does not reach, on the busiest clients, on consumers that may not
+follow a traffic split, and on clients without a token or without TLS. They do not change the exit status.
+With --timeout, each member gets that long to respond.`;

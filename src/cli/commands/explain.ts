@@ -97,7 +97,7 @@ function remarksOn(instance: InstanceJson, shares: readonly VersionShare[]): rea
   const calls = callsPercent === 0 ? "no calls" : `${percentInWords(callsPercent)} of the calls`;
   const who =
     instance.version == null ? "instances without a version get" : `version ${instance.version} gets`;
-  const split = `${who} ${calls} by the traffic split`;
+  const split = `${who} ${calls} from consumers that follow the traffic split`;
   return remark === "" ? [split] : [remark, split];
 }
 

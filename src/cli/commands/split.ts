@@ -10,6 +10,8 @@ import { servicePath } from "../../client/paths.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { instancesOf, mustKnowService } from "../registry.ts";
+import { examineSplit } from "../examine.ts";
+import { note } from "../output.ts";
 
 interface Options {
   readonly clear?: true;
@@ -47,16 +49,19 @@ export function define(command: Command): void {
           ).settings
         : list;
       const versions = sharesOf(trafficSplit, list.instances);
+      const hasSplit = Object.keys(trafficSplit ?? {}).length > 0;
+      const consumers = hasSplit ? await examineSplit(api, { namespace, name: service, versions }) : null;
       printTable({
         rows: versions,
         columns: [
           { title: "VERSION", of: ({ version }) => version },
           { title: "SHARE", of: ({ percent }) => (percent === null ? null : `${percent}%`) },
           { title: "UP", of: ({ up }) => up },
-          { title: "CALLS", of: ({ callsPercent }) => percentInWords(callsPercent) },
+          { title: "TARGET", of: ({ callsPercent }) => percentInWords(callsPercent) },
         ],
-        json: { trafficSplit: trafficSplit ?? {}, versions },
+        json: { trafficSplit: trafficSplit ?? {}, versions, mayNotFollow: consumers?.mayNotFollow },
       });
+      for (const doubt of consumers?.doubts ?? []) note(doubt);
     });
 }
 
@@ -91,7 +96,8 @@ function mustHaveVersions({ service, instances }: Json<"discovered">, split: Tra
 
 const help = `
 The remainder of 100% goes to all other versions. While a version has no instance that is up, its share goes to the others.
-CALLS says what each version gets now. ${rollcall} history SERVICE says who has changed the split.
+TARGET is what each version gets now from consumers that follow the split. The command names the recorded consumers
+that may not. ${rollcall} history SERVICE says who has changed the split.
   ${rollcall} split payments v2=5           5% for version v2, the rest as before
   ${rollcall} split payments v1=95 v2=5     and nothing for any other version
   ${rollcall} split payments v3=0 --create  v3 can be deployed, and gets no calls yet

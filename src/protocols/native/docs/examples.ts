@@ -302,7 +302,13 @@ export const examples: Readonly<Record<string, Example>> = {
     },
   },
   listClients: { response: { clients: [client], total: 1, silentMembers: [] } },
-  listConsumers: { response: { clients: [{ ...client, reads: "service" }], total: 1, silentMembers: [] } },
+  listConsumers: {
+    response: {
+      clients: [{ ...client, reads: "service", followsSplit: "ifNodeClient" }],
+      total: 1,
+      silentMembers: [],
+    },
+  },
   getUsage: {
     response: {
       instanceBytes: 2_400,

@@ -11,6 +11,8 @@ import { integerParameter } from "../../../serving/listeners/http/parameters.ts"
 import { serviceName, oneOf } from "../../../serving/input/schema-parts.ts";
 import type { ClientsByMember, SeenClient } from "../../../serving/member.ts";
 import { policies } from "../../../serving/policy.ts";
+import { followingOf } from "../../../api/diagnosis/split.ts";
+import { isInForce } from "../../../state/common/versions.ts";
 
 const query = {
   limit: integerParameter(1, 100_000).default(1_000).describe("The most clients in the response."),
@@ -56,7 +58,13 @@ export const listConsumers: Endpoint = read({
   responses,
   handle: async ({ caller, namespace, params: { service }, query: { limit } }) => {
     const byMember = await caller.cluster.clients({ namespace, service });
-    return json(200, listOf(byMember, seenBy(byMember), limit, true));
+    const list = listOf(byMember, seenBy(byMember), limit, true);
+    const hasWeights = isInForce("splitsInWeights", caller.view);
+    const clients = list.clients.map((one) => ({
+      ...one,
+      followsSplit: followingOf(one.protocol, hasWeights),
+    }));
+    return json(200, { ...list, clients } satisfies ClientList);
   },
 });
 

@@ -1,0 +1,94 @@
+/** What `split` and `doctor` say about the consumers that may not follow a traffic split. */
+
+import { expect, test } from "vitest";
+import { doubtsInWords, followingOf, sharesOf } from "../../src/api/diagnosis/split.ts";
+import type { ClusterClient } from "../../src/api/types.ts";
+import { defaultConfig } from "../../src/base/config/options.ts";
+import { gatewayRoutes } from "../../src/member/gateways.ts";
+import { rollcall } from "./commands.ts";
+import { servedMember } from "./served-member.ts";
+
+const versions = ["v1", "v1", "v1", "v2"];
+const evenly =
+  "A consumer that ignores the split and calls all instances equally sends 75% to v1, 25% to v2.";
+
+test("split and doctor name a consumer that ignores the split, and the share that it sends", async () => {
+  const { url } = await servedMember({ gateways: await gatewayRoutes(defaultConfig()) });
+  for (const [i, version] of versions.entries())
+    await rollcall(
+      "register",
+      "pay",
+      `a${i}`,
+      "--host",
+      "h",
+      "--port",
+      `${i + 1}`,
+      "--version",
+      version,
+      "-s",
+      url,
+    );
+  await fetch(`${url}/text/pay`);
+  const ignoring = "These consumers ignore the split: 127.0.0.1 (text).";
+
+  const split = await rollcall("split", "pay", "v2=1", "-s", url);
+  expect(split.printed).toBe("VERSION\tSHARE\tUP\tTARGET\nv1\t\t3\t99%\nv2\t1%\t1\t1%\n");
+  const doctor = await rollcall("doctor", "-s", url);
+  expect([split.status, doctor.status]).toEqual([0, 0]);
+  for (const said of [split.noted, doctor.printed]) {
+    expect(said).toContain(ignoring);
+    expect(said).toContain(evenly);
+  }
+  expect(doctor.printed).not.toContain("All is well");
+  expect(JSON.parse((await rollcall("doctor", "-o", "json", "-s", url)).printed)).toMatchObject({
+    splits: [
+      {
+        name: "pay",
+        versions: [{ evenPercent: 75 }, { callsPercent: 1, evenPercent: 25 }],
+        mayNotFollow: expect.arrayContaining([
+          expect.objectContaining({ protocol: "text", followsSplit: "never" }),
+        ]),
+      },
+    ],
+  });
+
+  expect((await rollcall("split", "pay", "--clear", "-s", url)).noted).toBe("");
+  expect((await rollcall("doctor", "-s", url)).printed).toContain("All is well");
+});
+
+const shares = sharesOf(
+  { v2: 1 },
+  versions.map((version) => ({ version, status: "up", weight: 1 })),
+);
+
+function listOf(protocols: readonly string[], isOfOlderMember = false) {
+  const clients = protocols.map((protocol): ClusterClient => ({
+    protocol,
+    address: "10.0.0.1",
+    token: null,
+    members: ["n1"],
+    lastSeenAt: "",
+    subscribed: false,
+    followsSplit: isOfOlderMember ? undefined : followingOf(protocol, true),
+  }));
+  return { clients, total: clients.length, silentMembers: [] };
+}
+
+test("each consumer is named with the condition on which it follows a split", () => {
+  expect(doubtsInWords(listOf(["xds", "native", "nacos", "dns", "eureka"]), shares)).toEqual([
+    "These consumers ignore the split: 10.0.0.1 (eureka).",
+    "These consumers follow the split only if they balance by weight: 10.0.0.1 (nacos), 10.0.0.1 (dns).",
+    "These consumers follow the split only if they use the Node client: 10.0.0.1 (native).",
+    evenly,
+  ]);
+  expect(doubtsInWords(listOf(["xds", "prometheus"]), shares)).toEqual([]);
+});
+
+test("Nacos clients of an older member ignore the split", () => {
+  expect(doubtsInWords(listOf(["nacos"], true), shares)[0]).toContain("ignore the split: 10.0.0.1 (nacos)");
+});
+
+test("a list of consumers that is missing or incomplete does not pass for good news", () => {
+  expect(doubtsInWords(null, shares)).toEqual(["The consumers could not be read.", evenly]);
+  expect(doubtsInWords({ ...listOf([]), silentMembers: ["n2"] }, shares)[0]).toContain("No response from n2");
+});
