@@ -19,7 +19,10 @@ import { Rights, serviceResource } from "./rights.ts";
 
 /** A `Caller`, or what a protocol without tokens knows of its client. */
 export interface Requester {
-  readonly request: Pick<IncomingRequest, "protocol" | "address" | "isEncrypted" | "isConsole" | "userAgent">;
+  readonly request: Pick<
+    IncomingRequest,
+    "protocol" | "address" | "isEncrypted" | "isConsole" | "isObserver" | "userAgent"
+  >;
   /** The name of the token. */
   readonly name: string | null;
   readonly rights: Rights;
@@ -52,9 +55,8 @@ const sparedMax = 8;
 /** Reads within this time are one poll, such as the queries for A and AAAA records. */
 const burstMs = 500;
 
-/** The `rollcall` command only shows what it reads. */
 const ownCommand = "rollcall-client (rollcall command)";
-/** People run these by hand. Java's and Go's clients, for example, are programs. */
+/** People run these by hand, but a script may call what they find. Java's and Go's clients, for example, are programs. */
 const tools = /^(?:curl|Wget|HTTPie|xh|PostmanRuntime|Mozilla)\//;
 
 interface Activity {
@@ -129,10 +131,8 @@ export class Clients {
   /** A client discovers a service, or lists the instances of many. It gets the state of `revision`, or a newer one. */
   reads(requester: Requester, consumed: Consumed, revision: number): void {
     const client = this.#clientOf(requester);
-    const uses = this.#usesOf(client, requester.rights, consumed);
-    const { isConsole, userAgent = "" } = requester.request;
-    if (isConsole === true || userAgent === ownCommand) return;
-    const by = tools.test(userAgent) ? "byTool" : "byProgram";
+    const uses = this.#usesOf(client, requester, consumed);
+    const by = tools.test(requester.request.userAgent ?? "") ? "byTool" : "byProgram";
     const { atMs } = client;
     // The record of a whole namespace cannot tell which of its services was read.
     const isExact =
@@ -149,7 +149,7 @@ export class Clients {
   /** `reads` for a subscription. Returns how to end it. `follow` and feeds call it, except for keys. */
   subscribes(requester: Requester, consumed: Consumed): () => void {
     const client = this.#clientOf(requester);
-    return held([client, ...this.#usesOf(client, requester.rights, consumed)]);
+    return held([client, ...this.#usesOf(client, requester, consumed)]);
   }
 
   /** Call it regularly with the ids of all members. A member that leaves takes its list of clients along. */
@@ -230,7 +230,7 @@ export class Clients {
       const wide = [...(client.prefixes ?? [])].flatMap(([prefix, use]) =>
         key.startsWith(prefix) ? use : [],
       );
-      // go-micro lists one service and watches all. In our own API, such a watch may be the console's.
+      // go-micro lists one service and watches all. In our own API, such a watch may be a dashboard's.
       const watchesAll = protocol !== "native" && wide.some(({ subscriptions }) => subscriptions > 0);
       for (const use of named === undefined ? wide : [named, ...wide]) {
         const [isByName, isWatching] = [use === named, watchesAll || use.subscriptions > 0];
@@ -277,7 +277,8 @@ export class Clients {
     return client;
   }
 
-  #usesOf(client: Client, rights: Rights, consumed: Consumed): readonly Use[] {
+  #usesOf(client: Client, { request, rights }: Requester, consumed: Consumed): readonly Use[] {
+    if (onlyLooks(request)) return [];
     const { namespace } = consumed;
     const isNamed = "service" in consumed;
     const name = isNamed ? consumed.service : consumed.prefix;
@@ -334,6 +335,11 @@ export class Clients {
       this.#completeSinceMs = Math.max(this.#completeSinceMs, seenAtMs);
     }
   }
+}
+
+/** Such a client calls no instance, so it is no consumer. */
+function onlyLooks({ isConsole, isObserver, userAgent }: Requester["request"]): boolean {
+  return isConsole === true || isObserver === true || userAgent === ownCommand;
 }
 
 /** Both have a token of the same name. */

@@ -27,6 +27,8 @@ export interface IncomingRequest {
   readonly isEncrypted?: boolean;
   /** Whether it says that it comes from the console. This gives no rights. */
   readonly isConsole?: boolean;
+  /** The client says that it calls none of the instances that it reads. */
+  readonly isObserver?: boolean;
   /** What the client calls its program, in a protocol that has this. */
   readonly userAgent?: string | undefined;
   readonly output: Output;

@@ -58,3 +58,18 @@ test("a drain awaits a client between two long polls, however long the first one
   expect(polling.awaited).toBe(1);
   expect(Date.parse(polling.consumers[0].lastSeenAt)).toBeGreaterThan(respondedMs - 500);
 });
+
+test.each([
+  ["the console", { "Rollcall-Console": "1" }],
+  ["the rollcall command", { "User-Agent": "rollcall-client (rollcall command)" }],
+  ["a tool that says that it observes", { "Rollcall-Observer": "true" }],
+])("%s is a client, and no consumer of what it reads or waits for", async (_, headers) => {
+  const { get, register } = await serve();
+  const polled = get("/v1/services/web/instances?afterRevision=0", headers);
+  await expect.poll(async () => (await get("/v1/clients")).json.clients[0].subscribed).toBe(true);
+  expect((await get("/v1/services/web/consumers")).json.total).toBe(0);
+  await register("a");
+  await polled;
+  await get("/v1/services/web/instances", headers);
+  expect((await get("/v1/services/web/consumers")).json.total).toBe(0);
+});

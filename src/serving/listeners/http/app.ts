@@ -135,6 +135,10 @@ class ServedExchange implements Exchange, ServedRequest {
     return this.request.headers[consoleHeader] !== undefined;
   }
 
+  get isObserver(): boolean {
+    return this.request.headers["rollcall-observer"] === "true";
+  }
+
   get userAgent(): string | undefined {
     return this.request.headers["user-agent"];
   }
