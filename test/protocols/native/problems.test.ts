@@ -145,3 +145,23 @@ test("the number of requests in flight is limited, and some places are reserved 
   let reply = refused;
   while (reply.status !== 200) reply = await get(path);
 });
+
+test.each([
+  ["GET", "/v1/services/web", 405, "GET /v1/services/web/instances lists"],
+  [
+    "POST",
+    "/v1/namespaces/prod/services/web/instances",
+    405,
+    "PUT /v1/namespaces/prod/services/web/instances/ID",
+  ],
+  ["GET", "/healthz", 404, "GET /readyz"],
+  ["PUT", "/v1/services/web/instances/a1/heartbeat?x=1", 404, "POST /v1/services/web/instances/a1/renew."],
+  ["GET", "/v1/health/service/web", 404, "--consul-listen"],
+  ["GET", "/nacos/v1/ns/instance/list", 404, "--nacos-listen"],
+  ["POST", "/v3/kv/range", 404, "--etcd-listen"],
+  ["GET", "/v1/services/web/instances?namespace=prod", 400, "/v1/namespaces/NAMESPACE/services"],
+  ["GET", "/v1/nothing", 404, "/docs shows every endpoint"],
+])("the wrong guess %s %s is refused with the right answer", async (method, path, status, answer) => {
+  const { ask } = await serve();
+  expect((await ask(method, path)).json).toMatchObject({ status, detail: expect.stringContaining(answer) });
+});

@@ -36,6 +36,7 @@ import { checkPath, endpointAt, type PathMatch, type FindPath } from "./routing.
 import { invalidArgument } from "../../input/invalid.ts";
 import { toRollcallError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
+import { answerToGuess } from "./wrong-guesses.ts";
 
 /** What the requests of one port share. */
 export interface Port {
@@ -174,10 +175,10 @@ class ServedExchange implements Exchange, ServedRequest {
 
   #check(): void {
     const { server, request, response, target } = this;
-    const seeDocs = this.#port.hasDocs ? " /docs shows every endpoint." : "";
+    const { hasDocs } = this.#port;
     checkHost(request);
-    const match = this.#match ?? nothingAt(server, request, seeDocs);
-    const { policy } = target ?? wrongMethod(response, this.method, match, seeDocs);
+    const match = this.#match ?? nothingAt(server, request, hasDocs);
+    const { policy } = target ?? wrongMethod(request, response, match, hasDocs);
     // Pages, scripts and probes are for everybody.
     if (policy.right !== "open") {
       refuseForeignPages(request, server.allowedHosts);
@@ -223,22 +224,32 @@ function checkHost({ rawHeaders, httpVersion }: IncomingMessage): void {
     throw invalidArgument([{ pointer: "Host", detail: "is missing from the headers" }]);
 }
 
-function nothingAt(server: ServerState, { url = "" }: IncomingMessage, seeDocs: string): never {
+function nothingAt(server: ServerState, { url = "" }: IncomingMessage, hasDocs: boolean): never {
   checkPath(url);
   const [path = ""] = url.split("?", 1);
   // Until a member runs, the reason for that is the more useful error.
   if (path === "/v1" || path.startsWith("/v1/")) server.core.mustBeRunning();
-  const hint = path.includes("//") ? " It has two slashes in a row." : seeDocs;
+  const hint = path.includes("//") ? " It has two slashes in a row." : adviceOn(url, hasDocs);
   throw new RollcallError("not_found", `There is no endpoint ${shorten(200, path)}.${hint}`);
 }
 
-function wrongMethod(response: ServerResponse, method: string, match: PathMatch, seeDocs: string): never {
+function wrongMethod(
+  { method = "", url = "" }: IncomingMessage,
+  response: ServerResponse,
+  match: PathMatch,
+  hasDocs: boolean,
+): never {
   const allow = match.endpoints
     .flatMap((one) => (one.method === "GET" ? ["GET", "HEAD"] : [one.method]))
     .join(", ");
   response.setHeader("Allow", allow);
   throw new RollcallError(
     "method_not_allowed",
-    `${match.path} does not take ${method}, only ${allow}.${seeDocs}`,
+    `${match.path} does not take ${method}, only ${allow}.${adviceOn(url, hasDocs)}`,
   );
+}
+
+/** Only the port of our own API has docs. */
+function adviceOn(url: string, hasDocs: boolean): string {
+  return hasDocs ? ` ${answerToGuess(url) ?? "/docs shows every endpoint."}` : "";
 }

@@ -184,7 +184,7 @@ export function readQuery(
     if (name === "") {
       errors.push({ pointer: "query", detail: "has a value without a name" });
     } else if (known === null) {
-      errors.push({ pointer: shorten(64, name), detail: unknownName(name, written(shape), "parameter") });
+      errors.push({ pointer: shorten(64, name), detail: unknownParameter(name, shape) });
     } else if (isRepeatable(shape[known])) {
       const item = known === metaParameter ? [name.slice(metaParameter.length + 1), value] : value;
       (lists[known] ??= []).push(item);
@@ -195,6 +195,12 @@ export function readQuery(
     }
   }
   return { ...given, ...lists };
+}
+
+function unknownParameter(name: string, shape: ParameterShape): string {
+  return name === "namespace"
+    ? "is not a parameter here; the services of a namespace are at /v1/namespaces/NAMESPACE/services"
+    : unknownName(name, written(shape), "parameter");
 }
 
 function splitQuery(query: string): [name: string, value: string][] {
