@@ -1,6 +1,8 @@
 /** The options of `register` and `run` that describe an instance, and the request body made from them. */
 
 import type { Command } from "commander";
+import { isWildcardHost } from "../base/lib/host-and-port.ts";
+import { note } from "./output.ts";
 import { collect, collectPair, duration, wholeNumber } from "./arguments.ts";
 import { addCheckOptions, checksOf, type CheckOptions } from "./check-options.ts";
 
@@ -30,7 +32,12 @@ export function addDeclarationOptions(command: Command): Command {
       "--ttl <time>",
       "the lease TTL: how long the instance stays listed without a heartbeat (default: 30s)",
       duration,
-    );
+    )
+    .hook("preAction", () => {
+      const { host = "" } = command.opts<DeclarationOptions>();
+      if (isWildcardHost(host))
+        note(`warning: other machines cannot reach ${host}. Give --host the address that callers use.`);
+    });
   return addCheckOptions(command, "a health check that the members run; may be repeated");
 }
 

@@ -300,6 +300,12 @@ const otherNames = new Map(
     maintenance: "drain --host HOST",
     canary: "split",
     traffic: "split",
+    renew: "register --keep, or run",
+    heartbeat: "register --keep, or run",
+    keepalive: "register --keep, or run",
+    discover: "instances SERVICE",
+    lookup: "instances SERVICE",
+    resolve: "instances SERVICE",
   }),
 );
 

@@ -467,6 +467,8 @@ test.each([
   [["statsu"], /Did you mean status\?/],
   [["--sever", "x", "status"], /there is no option --sever. Did you mean --server\?/],
   [["wait"], /'ready\|leader'\nIts arguments and options: \.\/scripts\/rollcall help wait/],
+  [["renew"], /Did you mean register --keep, or run\?/],
+  [["discover", "web"], /Did you mean instances SERVICE\?/],
   [["uncordon"], /Did you mean undrain\?/],
   [["constructor"], /there is no command constructor; \.\/scripts\/rollcall --help/],
   [["member", "remvoe"], /Did you mean remove\?/],
@@ -687,4 +689,11 @@ test("doctor says that holds are off, but does not fail for that choice", async 
   const { status, printed } = await rollcall("doctor", "-s", url);
   expect(printed).toContain("Holds are off");
   expect(status).toBe(0);
+});
+
+test("an instance at 0.0.0.0 is registered, with a warning and a remark that others cannot reach it", async () => {
+  const { url } = await servedMember();
+  const { status, noted } = await rollcall("register", "web", "--host", "0.0.0.0", "--port", "80", "-s", url);
+  expect([status, noted]).toEqual([0, expect.stringContaining("other machines cannot reach 0.0.0.0")]);
+  expect((await rollcall("instances", "web", "-s", url)).printed).toContain("cannot reach it at 0.0.0.0");
 });

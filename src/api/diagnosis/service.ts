@@ -4,6 +4,7 @@ import { nodesPlace, permanentMark } from "../../base/lib/reserved.ts";
 import type { InstanceJson, ServiceJson } from "../types.ts";
 import { remarksOnChecks } from "./checks.ts";
 import { causesInWords, heardInWords, heldInWords, leavesInWords } from "./held.ts";
+import { isWildcardHost } from "../../base/lib/host-and-port.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { linksNamespace } from "../../base/lib/link-marks.ts";
@@ -175,6 +176,7 @@ export function remarkOn(instance: InstanceJson): string {
   else if (suspect === true && !checks.some((check) => check.held))
     remarks.push("its lease expired or its connection broke; kept for now");
   if (override !== undefined) remarks.push(overrideInWords(override, declared));
+  if (isWildcardHost(instance.host)) remarks.push(`other machines cannot reach it at ${instance.host}`);
   return remarks.join("; ");
 }
 

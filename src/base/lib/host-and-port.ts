@@ -41,3 +41,8 @@ export function withTls(url: string): string {
   const { hostname, port } = new URL(url);
   return `https://${hostname}:${port || 80}`;
 }
+
+/** A server listens on such a host, but no other machine reaches it there. */
+export function isWildcardHost(host: string): boolean {
+  return ["0.0.0.0", "::"].includes(withoutBrackets(host));
+}
