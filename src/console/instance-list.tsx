@@ -138,7 +138,7 @@ function Facts({
 }) {
   // Only the response for a single instance has the time until an override ends.
   const single = useResponse<Json<"singleInstance">>(instancePath(listed), listed.revision);
-  const instance = single?.instance ?? listed;
+  const instance = single !== null && single.instance.revision >= listed.revision ? single.instance : listed;
   const { namespace, service, host, status, version, zone, weight, tags, metadata } = instance;
   const { registeredAt, ttlMs, heartbeats, checks = [] } = instance;
   const { sign, word } = stateOfInstance(instance);

@@ -34,6 +34,8 @@ export class Live {
   /** Services that seem to have been stopped just now. */
   readonly #emptied = new Set<string>();
   readonly #end = new AbortController();
+  /** A snapshot ends the requests that complete the one before it. */
+  #completing = new AbortController();
   #clusterId = "";
   readonly registry: WatchedRegistry;
   cluster: Cluster | null = null;
@@ -136,19 +138,18 @@ export class Live {
 
   /** Requests what the watch leaves out: protected and empty services, and instances that left earlier. */
   async #complete(): Promise<void> {
+    this.#completing.abort();
+    const { signal } = (this.#completing = new AbortController());
     const { events } = await ask<Json<"recentEvents">>(
       `/v1/history?${this.place}&type=expired&type=deregistered&limit=200`,
+      { signal },
     );
     this.registry.addDepartures(events.map(departureOf));
     for (let next: string | undefined = ""; next !== undefined;) {
       const query = new URLSearchParams({ limit: "1000", prefix: this.access?.servicePrefix ?? "" });
       if (next !== "") query.set("cursor", next);
-      const page: Json<"services"> = await ask<Json<"services">>(`${servicesPath(this.namespace)}?${query}`);
-      for (const { name, protected: isProtected, lastInstance } of page.services) {
-        const service = this.registry.service(name);
-        service.isProtected = isProtected;
-        service.lastInstance = lastInstance;
-      }
+      const page: Json<"services"> = await ask(`${servicesPath(this.namespace)}?${query}`, { signal });
+      this.registry.addListed(page);
       next = page.next;
     }
     this.#onChange();

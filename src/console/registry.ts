@@ -27,6 +27,8 @@ export class Service {
   revision = 0;
   /** Whether it has held instances. */
   isProtected = false;
+  /** The revision at which the watch last reported `isProtected`. */
+  markedRevision = 0;
   /** The instance that left last, if this page knows of one. */
   lastInstance: ServiceJson["lastInstance"];
   #counts: Counts | null = null;
@@ -152,6 +154,7 @@ export class WatchedRegistry {
       case "service": {
         const service = this.service(event.service);
         service.isProtected = event.protected;
+        service.markedRevision = event.revision;
         return service.changed(event.revision);
       }
       case "sync":
@@ -166,6 +169,16 @@ export class WatchedRegistry {
     const service = new Service(this.#namespace, name);
     this.services.set(name, service);
     return service;
+  }
+
+  /** Adds what a snapshot leaves out: protected and empty services. Newer events of the watch win over the list. */
+  addListed({ revision, services }: Json<"services">): void {
+    for (const { name, protected: isProtected, lastInstance } of services) {
+      const service = this.service(name);
+      if (revision >= service.markedRevision) service.isProtected = isProtected;
+      if (revision >= service.revision) service.lastInstance = lastInstance;
+      else service.lastInstance ??= lastInstance;
+    }
   }
 
   addDepartures(added: readonly Departure[]): void {

@@ -78,7 +78,8 @@ export function TokenDialog(props: {
 
   const save = async (): Promise<string> => {
     const saved = await ask<TokenJson>(path, { method: "PATCH", body: { grants: grantsOf(typed) } });
-    setTyped(typedOf(saved.grants));
+    // The user may have typed on during the request.
+    setTyped((now) => (now === typed ? typedOf(saved.grants) : now));
     onChange();
     return "Saved. Its clients reconnect with the new grants.";
   };

@@ -24,6 +24,8 @@ const nothing = { response: null, error: null };
 export function useAsked<Body>(path: string | null, version: number, request?: Request): Asked<Body> {
   const [known, setKnown] = useState<(Asked<Body> & { readonly path: string }) | null>(null);
   const asked = useRef({ path, atMs: -askEveryMs });
+  /** Requests are numbered, because their responses can overtake each other. */
+  const numbers = useRef({ sent: 0, shown: 0 });
   const latestPath = useRef(path);
   latestPath.current = path;
   useEffect(() => {
@@ -31,10 +33,16 @@ export function useAsked<Body>(path: string | null, version: number, request?: R
     const timer = setTimeout(
       () => {
         asked.current = { path, atMs: performance.now() };
+        const number = (numbers.current.sent += 1);
+        const takeIfNewest = (): boolean => {
+          if (latestPath.current !== path || number < numbers.current.shown) return false;
+          numbers.current.shown = number;
+          return true;
+        };
         ask<Body>(path, request).then(
-          (response) => latestPath.current === path && setKnown({ path, response, error: null }),
+          (response) => takeIfNewest() && setKnown({ path, response, error: null }),
           (error: unknown) => {
-            if (!(error instanceof ApiError) || latestPath.current !== path) return;
+            if (!(error instanceof ApiError) || !takeIfNewest()) return;
             setKnown((before) => ({ path, response: before?.path === path ? before.response : null, error }));
           },
         );

@@ -70,3 +70,23 @@ test.each([
 ])("the address %s leads to one view, and back", (fragment) => {
   expect(writeRoute(readRoute(fragment))).toBe(fragment);
 });
+
+test("a list of services that arrives late does not undo what the watch has reported since", () => {
+  const registry = new WatchedRegistry("default");
+  const services = {
+    web: [instance("web", "a1")],
+    mail: [instance("mail", "b1")],
+    pay: [instance("pay", "c1")],
+  };
+  registry.apply({ type: "snapshot", revision: 1, services }, 0);
+  const listed = [...registry.services.values()].map(({ facts }) => ({
+    ...facts,
+    protected: facts.name === "pay",
+  }));
+  const namespace = "default";
+  registry.apply({ type: "delete", revision: 2, namespace, service: "web", id: "a1", reason: "expired" }, 0);
+  registry.apply({ type: "service", revision: 3, namespace, service: "mail", protected: true }, 0);
+  registry.apply({ type: "put", revision: 4, instance: instance("pay", "c2") }, 0);
+  registry.addListed({ revision: 1, services: listed });
+  expect([...registry.services.values()].map(({ health }) => health)).toEqual(["none", "suspect", "suspect"]);
+});

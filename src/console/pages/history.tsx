@@ -1,6 +1,6 @@
 /** The events of all services of a namespace, the newest first. */
 
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { Json, RecentEvent } from "../../api/types.ts";
 import { ask } from "../api.ts";
 import type { App } from "../app.ts";
@@ -87,10 +87,13 @@ function useHistory(
     events: [],
   });
   const known = newest === null || older.path !== path ? newest : joined(newest, older);
+  const clicks = useRef(0);
   const showOlder = (): void => {
     if (known?.next === undefined) return;
+    const click = (clicks.current += 1);
     void ask<Json<"recentEvents">>(`${path}&cursor=${encodeURIComponent(known.next)}`).then(
-      (part) => setOlder({ path, ...part, events: [...known.events, ...part.events] }),
+      (part) =>
+        click === clicks.current && setOlder({ path, ...part, events: [...known.events, ...part.events] }),
       // The banner says that the member does not respond.
       () => {},
     );
