@@ -1,5 +1,6 @@
 /** Shows problems between this page and the registry, and what to do about them. Empty when there are none. */
 
+import { worstFirst } from "../api/diagnosis/verdict.ts";
 import type { Cluster } from "../api/types.ts";
 import type { App } from "./app.ts";
 import { isForBanner, isPersistent, problemsOfCluster } from "./cluster-state.ts";
@@ -7,16 +8,23 @@ import { Mark } from "./marks.tsx";
 
 export function Banner({ app }: { readonly app: App }) {
   const { cluster, trouble } = app.live;
-  const verdict = problemsOfCluster(app.live).find((one) => isForBanner(one, app.route.namespace));
+  const verdict = worstFirst(problemsOfCluster(app.live)).find((one) =>
+    isForBanner(one, app.route.namespace),
+  );
   // The login page says how to get access.
   const isRefused = trouble !== null && isPersistent(trouble) && trouble.error.code !== "unauthenticated";
   if (verdict === undefined && !isRefused) return <div role="status" />;
+  const isCritical = verdict?.severity === "critical";
   return (
     <div role="status">
       {/* A screen reader would repeat the countdown of a hold every second. */}
-      <div class="banner" aria-live={verdict?.code === "expiry_held" ? "off" : undefined}>
-        <Mark sign="suspect" />
+      <div
+        class={isCritical ? "banner critical" : "banner"}
+        aria-live={verdict?.code === "expiry_held" ? "off" : undefined}
+      >
+        <Mark sign={isCritical ? "gone" : "suspect"} />
         <div>
+          {isCritical && <strong>Critical: </strong>}
           <strong>{verdict?.problem ?? "You may not see this."}</strong>{" "}
           {verdict?.advice ?? trouble?.error.message}
           {verdict?.member !== undefined && cluster !== null && <OtherConsoles cluster={cluster} />}

@@ -1,8 +1,9 @@
 /** The state of the cluster as the page knows it: the response of its member, and whether the member still responds. */
 
-import type { Cluster } from "../api/types.ts";
+import type { Cluster, ClusterMember, Election } from "../api/types.ts";
 import { memberLost, problemsSeenByOne } from "../api/diagnosis/cluster.ts";
 import type { Verdict } from "../api/diagnosis/verdict.ts";
+import { timeInWords } from "../base/lib/in-words.ts";
 
 /** Shorter problems are not shown, milliseconds. */
 const patienceMs = 1_500;
@@ -48,6 +49,26 @@ export function isForBanner(verdict: Verdict, namespace: string): boolean {
   );
 }
 
-export function isOutage({ code }: Verdict): boolean {
+function isOutage({ code }: Verdict): boolean {
   return code === "no_answer" || code === "no_leader";
+}
+
+/**
+ * A leader reports only the contacts of its own term, so it has none for a dead leader before it. `heardAtMs`: the last
+ * contact that this page has seen reported. Without one, the election gives a bound.
+ */
+export function lastHeardInWords(
+  { lastContactMs, reachable }: ClusterMember,
+  { term, leader, members }: Cluster,
+  heardAtMs: number | undefined,
+  elections: readonly Election[],
+): string | null {
+  const ago = (atMs: number): string => `${timeInWords(Math.max(0, Date.now() - atMs))} ago`;
+  if (lastContactMs !== null) return lastContactMs < 1_000 ? "now" : `${timeInWords(lastContactMs)} ago`;
+  if (heardAtMs !== undefined) return ago(heardAtMs);
+  const election = elections.find((one) => one.term === term);
+  const hasLeaderReported = members.some(({ id, lastContactMs: ms }) => id === leader && ms !== null);
+  return !reachable && hasLeaderReported && election !== undefined
+    ? `over ${ago(Date.parse(election.at))}`
+    : null;
 }

@@ -15,6 +15,7 @@ import { Checks, checksInShort } from "./checks.tsx";
 import { Leases } from "./leases.ts";
 import { machineOf } from "./machines.ts";
 import { Mark, stateOfInstance } from "./marks.tsx";
+import { compareNames } from "./order.ts";
 import { writeRoute } from "./route.ts";
 import { useResponse } from "./use-response.ts";
 import { VirtualList } from "./virtual-list.tsx";
@@ -76,8 +77,8 @@ export function InstanceList(props: {
 function worstFirst(left: InstanceJson, right: InstanceJson): number {
   const rank = ({ suspect, status, override }: InstanceJson): number =>
     suspect === true ? 0 : status === "down" ? 1 : status !== "up" ? 2 : override !== undefined ? 3 : 4;
-  const isBefore = left.service === right.service ? left.id < right.id : left.service < right.service;
-  return rank(left) - rank(right) || (isBefore ? -1 : 1);
+  const field = left.service === right.service ? "id" : "service";
+  return rank(left) - rank(right) || compareNames(left[field], right[field]);
 }
 
 /** `leases`: null on a machine, where the row names its service instead. */

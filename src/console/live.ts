@@ -39,6 +39,8 @@ export class Live {
   #clusterId = "";
   readonly registry: WatchedRegistry;
   cluster: Cluster | null = null;
+  /** By member: its last contact that `cluster` has ever reported, by this browser's clock. */
+  readonly contacts = new Map<string, number>();
   /** The rights of this page; null while unknown. */
   access: Access | null = null;
   /** How old the member's data may be, milliseconds. */
@@ -172,9 +174,13 @@ export class Live {
 
   async #followCluster(): Promise<void> {
     while (!this.#isOver) {
+      // The members go on while a hidden tab does not ask.
+      if (document.hidden) this.contacts.clear();
       await becomesVisible();
       try {
         this.cluster = await ask<Cluster>("/v1/cluster", { signal: AbortSignal.timeout(silentMsMax) });
+        for (const { id, lastContactMs } of this.cluster.members)
+          if (lastContactMs !== null) this.contacts.set(id, Date.now() - lastContactMs);
         this.#heard();
         await this.#askWhyEmpty().catch(() => {});
       } catch (error) {

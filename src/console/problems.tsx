@@ -6,11 +6,14 @@ import { Mark } from "./marks.tsx";
 export function Problems({ problems }: { readonly problems: readonly Verdict[] }) {
   return (
     <>
-      {worstFirst(problems).map(({ code, problem, advice }) => (
-        <div class="problem" key={problem}>
-          <Mark sign="suspect" />
+      {worstFirst(problems).map(({ code, severity, problem, advice }) => (
+        <div class={`problem ${severity}`} key={problem}>
+          <Mark sign={severity === "critical" ? "gone" : "suspect"} />
           <div>
-            <p>{problem}</p>
+            <p>
+              {severity === "critical" && <strong>Critical: </strong>}
+              {problem}
+            </p>
             <p class="quiet">{advice}</p>
             <a href={helpAddress(code)}>More in the manual</a>
           </div>

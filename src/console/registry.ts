@@ -8,6 +8,7 @@ import type { HeldJson, InstanceJson, Json, ServiceJson } from "../api/types.ts"
 import { healthOf, isStopped, problemsOfService, type Health } from "../api/diagnosis/service.ts";
 import { isTrouble, type Verdict } from "../api/diagnosis/verdict.ts";
 import { noInstances } from "../base/lib/instance-counts.ts";
+import { compareNames } from "./order.ts";
 
 /** An instance that has left. */
 export interface Departure {
@@ -105,8 +106,8 @@ export function count(instances: Iterable<InstanceJson>): Counts {
   return {
     ...counts,
     held: heldAmong(marks),
-    versions: [...versions].toSorted(),
-    zones: [...zones].toSorted(),
+    versions: [...versions].toSorted(compareNames),
+    zones: [...zones].toSorted(compareNames),
   };
 }
 

@@ -7,7 +7,7 @@ import { anonymousName } from "../base/lib/anonymous.ts";
 import { Account } from "./account.tsx";
 import type { App } from "./app.ts";
 import { Banner, Notice } from "./banner.tsx";
-import { isOutage, problemsOfCluster } from "./cluster-state.ts";
+import { problemsOfCluster } from "./cluster-state.ts";
 import { keysInWords, listenToKeys } from "./keys.ts";
 import { Mark } from "./marks.tsx";
 import { ConfigurationsPage } from "./pages/configurations.tsx";
@@ -193,10 +193,11 @@ function ClusterState({ app }: { readonly app: App }) {
   const { leader, member, members } = cluster;
   const problems = problemsOfCluster(app.live);
   const isLost = problems.some(({ code }) => code === "no_answer");
+  const isCritical = problems.some(({ severity }) => severity === "critical");
   const reached = members.filter(({ reachable }) => reachable).length;
   return (
     <a class="cluster-state" href={writeRoute({ page: "cluster" })}>
-      <Mark sign={problems.some(isOutage) ? "gone" : problems.some(isTrouble) ? "suspect" : "up"} />
+      <Mark sign={isCritical ? "gone" : problems.some(isTrouble) ? "suspect" : "up"} />
       <span>
         {isLost
           ? `${member} does not answer`

@@ -162,6 +162,14 @@ test("a list of thousands draws few rows, and scrolls to its last one", async (c
   expect(await page.locator(".rows > li").count()).toBeLessThan(50);
 });
 
+test("ids are sorted as people count", async (context) => {
+  const { page, follower } = await openConsole(context, "#/services/default/counted");
+  for (const id of ["n-10", "n-9", "n-1"]) await register(follower, `counted/instances/${id}`);
+  await expectShown(page.getByRole("button", { name: /^n-1 / }));
+  const rows = await page.locator(".rows .name").allInnerTexts();
+  expect(rows.map((text) => text.split(/\s/)[0])).toEqual(["n-1", "n-9", "n-10"]);
+});
+
 test("a character that changes the writing direction is shown, and does not reverse its row", async (context) => {
   const { page, follower } = await openConsole(context, "#/services/default/odd");
   await register(follower, "odd/instances/a1", { version: "v\u202e1" });
@@ -191,6 +199,13 @@ test("who watches sees the leader die, and another one lead", async (context) =>
   await expectShown(page.getByRole("heading", { name: "One more failure stops writes" }));
   await expectShown(page.getByText(`${leader.id} is down`));
   await expectShown(page.getByText(/because n\d was no longer heard/).first());
+  await expectShown(page.locator(".problem.critical").getByText("Critical:"));
+  await expectShown(page.locator(".problem.warning").getByText(`${leader.id} is down`));
+  await expectAccessible(page);
+  const dead = page.getByRole("article").filter({ has: page.getByRole("heading", { name: leader.id }) });
+  await expectShown(dead.getByText(/^\d.* ago$/));
+  await page.reload();
+  await expectShown(dead.getByText(/^over \d.* ago$/));
 });
 
 test("a member that is cut off says so, and so does the page when that member dies", async (context) => {

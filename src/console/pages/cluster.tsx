@@ -5,7 +5,7 @@ import type { Cluster, ClusterMember, Election, Json } from "../../api/types.ts"
 import { ActionDialog } from "../action-dialog.tsx";
 import { transferTo } from "../actions.ts";
 import type { App } from "../app.ts";
-import { isForBanner, problemsOfCluster } from "../cluster-state.ts";
+import { isForBanner, lastHeardInWords, problemsOfCluster } from "../cluster-state.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { headline, ifStopped } from "../../api/diagnosis/cluster.ts";
 import { requestsInWords } from "../../api/diagnosis/speed.ts";
@@ -38,6 +38,12 @@ export function ClusterPage({ app }: { readonly app: App }) {
             member={member}
             cluster={cluster}
             problem={problems.find((one) => one.member === member.id)}
+            lastHeard={lastHeardInWords(
+              member,
+              cluster,
+              app.live.contacts.get(member.id),
+              activity?.elections ?? [],
+            )}
             isCurrent={!isLost}
             onLead={app.may("operate", "cluster") && !isLost ? () => setNext(member.id) : null}
           />
@@ -67,12 +73,13 @@ function Member(props: {
   readonly member: ClusterMember;
   readonly cluster: Cluster;
   readonly problem: Verdict | undefined;
+  readonly lastHeard: string | null;
   /** False when this page has lost its member, and knows only what was before. */
   readonly isCurrent: boolean;
   readonly onLead: (() => void) | null;
 }) {
-  const { member, cluster, problem, isCurrent, onLead } = props;
-  const { id, role, clientUrl, appliedIndex, lastContactMs, version, reachable, voter } = member;
+  const { member, cluster, problem, lastHeard, isCurrent, onLead } = props;
+  const { id, role, clientUrl, appliedIndex, version, reachable, voter } = member;
   const isGone = !reachable || problem?.state === "no answer";
   const sign: Sign = isGone
     ? "gone"
@@ -84,10 +91,7 @@ function Member(props: {
   const behind = appliedIndex === null ? null : Math.max(0, cluster.commitIndex - appliedIndex);
   const facts: readonly (readonly [string, string | null])[] = [
     ["Log entries behind", behind === null ? null : behind.toLocaleString("en-US")],
-    [
-      "Last heard",
-      lastContactMs === null ? null : lastContactMs < 1_000 ? "now" : `${timeInWords(lastContactMs)} ago`,
-    ],
+    ["Last heard", lastHeard],
     ["Disk write", inMs(member.diskWriteMs)],
     ["Event-loop lag", inMs(member.eventLoopLagMs)],
     ["Version", version],

@@ -6,6 +6,7 @@ import { signOfAgent, useAgents } from "../agents.ts";
 import type { App } from "../app.ts";
 import { machinesIn } from "../machines.ts";
 import { stateOfMachine, type Sign } from "../marks.tsx";
+import { compareNames } from "../order.ts";
 import { count } from "../registry.ts";
 import { writeRoute } from "../route.ts";
 import { findsInstance, findsName, parseQuery } from "../search.ts";
@@ -15,8 +16,6 @@ import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
 
 const worstFirst: readonly Sign[] = ["gone", "suspect", "draining", "up"];
-/** Puts 10.0.0.9 before 10.0.0.10. */
-const byName = new Intl.Collator("en", { numeric: true });
 
 export function MachinesPage({ app }: { readonly app: App }) {
   const { registry } = app.live;
@@ -41,7 +40,7 @@ export function MachinesPage({ app }: { readonly app: App }) {
     .toSorted(
       (left, right) =>
         worstFirst.indexOf(left.state.sign) - worstFirst.indexOf(right.state.sign) ||
-        byName.compare(left.name, right.name),
+        compareNames(left.name, right.name),
     );
   return (
     <>

@@ -1,6 +1,7 @@
 import { isReserved } from "../../base/lib/reserved.ts";
 import type { Json } from "../../api/types.ts";
 import type { App } from "../app.ts";
+import { compareNames } from "../order.ts";
 import { writeRoute } from "../route.ts";
 import { useResponse } from "../use-response.ts";
 
@@ -25,7 +26,7 @@ export function NamespaceChoice({ app }: { readonly app: App }) {
           }))
         }
       >
-        {names.toSorted().map((name) => (
+        {names.toSorted(compareNames).map((name) => (
           <option key={name} selected={name === namespace}>
             {name}
           </option>

@@ -7,6 +7,7 @@ import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { Mark, stateOfService } from "../marks.tsx";
 import { TroubledNamespaces, useOtherNamespaces, type OtherNamespaces } from "../namespaces.tsx";
+import { compareNames } from "../order.ts";
 import type { Departure, WatchedRegistry, Service } from "../registry.ts";
 import { writeRoute } from "../route.ts";
 import { findsDeparture, findsName, findsService, parseQuery, type Query } from "../search.ts";
@@ -80,7 +81,7 @@ function worstFirst(left: Service, right: Service): number {
   const failingShare = ({ counts }: Service): number => failingOf(counts) / Math.max(1, counts.total);
   const order =
     healths.indexOf(left.health) - healths.indexOf(right.health) || failingShare(right) - failingShare(left);
-  return order !== 0 ? order : left.name < right.name ? -1 : 1;
+  return order || compareNames(left.name, right.name);
 }
 
 function headline(
