@@ -187,7 +187,7 @@ export function splitActions(
   const split: Action = {
     title: "Split the calls",
     meaning:
-      "Each version gets its percentage of the calls. The remainder of 100% goes to the versions without a number. While a version has no instance that is up, its share goes to the others.",
+      "Each version gets its percentage of the calls. The remainder of 100% goes to the versions that you leave empty. While a version has no instance that is up, its share goes to the others.",
     fields: ["shares"],
     right: "operate",
     calls: ({ shares }) => [{ method: "PUT", path, body: { trafficSplit: givenShares(shares) } }],
@@ -219,7 +219,25 @@ export function machineActions(
   { namespace, host }: { readonly namespace: string; readonly host: string },
   present: () => readonly InstanceJson[],
 ): readonly Action[] {
-  const flags = ["--host", host, ...(namespace === "default" ? [] : ["-n", namespace])];
+  return drainActions(namespace, ["--host", host], present);
+}
+
+/** As `drain --version` and `undrain --version`. `present` gives the instances of the version at that moment. */
+export function versionActions(
+  { namespace, name }: { readonly namespace: string; readonly name: string },
+  version: string,
+  present: () => readonly InstanceJson[],
+): readonly Action[] {
+  return drainActions(namespace, [writeName(name), "--version", version], present);
+}
+
+/** `selection`: the arguments with which the commands select the instances. */
+function drainActions(
+  namespace: string,
+  selection: readonly string[],
+  present: () => readonly InstanceJson[],
+): readonly Action[] {
+  const flags = [...selection, ...(namespace === "default" ? [] : ["-n", namespace])];
   const isDraining = ({ status }: InstanceJson): boolean => status === "draining";
   const shown = present();
   const [toDrain, toUndrain] = [shown.filter(isDrainable), shown.filter(isDraining)];

@@ -20,8 +20,7 @@ export function Consumers({ path }: { readonly path: string }) {
   const list = useResponse<ClientList>(`${path}/consumers?limit=${shownMax}`, turn);
   if (list === null) return null;
   return (
-    <section class="consumers" aria-labelledby="consumers">
-      <h2 id="consumers">Consumers</h2>
+    <section class="consumers" aria-label="Consumers">
       {list.total === 0 ? (
         <p class="quiet">No client has discovered this service since the members started.</p>
       ) : (

@@ -7,8 +7,8 @@
  * ```
  */
 
-import type { Cluster, Json, RecentEvent } from "../api/types.ts";
-import { servicesPath } from "../client/paths.ts";
+import type { Cluster, Json, RecentEvent, ServiceSettings } from "../api/types.ts";
+import { servicePath, servicesPath } from "../client/paths.ts";
 import { parseGrants, type Grant } from "../base/lib/access-token.ts";
 import { ApiError, ask, send } from "./api.ts";
 import { WatchedRegistry, type Departure } from "./registry.ts";
@@ -150,6 +150,8 @@ export class Live {
     for (let next: string | undefined = ""; next !== undefined;) {
       const query = new URLSearchParams({ limit: "1000", prefix: this.access?.servicePrefix ?? "" });
       if (next !== "") query.set("cursor", next);
+      // A load balancer may choose a member that is behind the watch.
+      query.set("minRevision", this.#cursor);
       const page: Json<"services"> = await ask(`${servicesPath(this.namespace)}?${query}`, { signal });
       this.registry.addListed(page);
       next = page.next;
@@ -172,6 +174,18 @@ export class Live {
     }
   }
 
+  /** For the services that were empty at the snapshot, and have instances now. */
+  async #askForSplits(): Promise<void> {
+    const signal = AbortSignal.timeout(clusterEveryMs);
+    for (const service of this.registry.services.values()) {
+      if (service.trafficSplit !== null || service.instances.size === 0) continue;
+      const path = `${servicePath(this.namespace, service.name)}/settings`;
+      const { settings } = await ask<ServiceSettings>(path, { signal });
+      // The watch may have reported a newer one meanwhile.
+      service.trafficSplit ??= settings.trafficSplit ?? {};
+    }
+  }
+
   async #followCluster(): Promise<void> {
     while (!this.#isOver) {
       // The members go on while a hidden tab does not ask.
@@ -183,6 +197,7 @@ export class Live {
           if (lastContactMs !== null) this.contacts.set(id, Date.now() - lastContactMs);
         this.#heard();
         await this.#askWhyEmpty().catch(() => {});
+        await this.#askForSplits().catch(() => {});
       } catch (error) {
         this.#failed(error);
       }

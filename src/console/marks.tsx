@@ -70,8 +70,8 @@ export function stateOfService({ health, counts, isProtected, lastInstance }: Se
   }
 }
 
-/** Unlike a service, a machine is fine without any instance that is up, if somebody has drained it. */
-export function stateOfMachine(counts: Counts): State {
+/** Unlike a service, a machine or a version is fine without any instance that is up, if somebody has drained it. */
+export function stateOfGroup(counts: Counts): State {
   const { total, up, draining, suspect } = counts;
   const failing = failingOf(counts);
   const word = `${up} of ${total} up`;

@@ -8,6 +8,7 @@ import type { HeldJson, InstanceJson, Json, ServiceJson } from "../api/types.ts"
 import { healthOf, isStopped, problemsOfService, type Health } from "../api/diagnosis/service.ts";
 import { isTrouble, type Verdict } from "../api/diagnosis/verdict.ts";
 import { noInstances } from "../base/lib/instance-counts.ts";
+import type { TrafficSplitJson } from "../base/lib/traffic-split.ts";
 import { compareNames } from "./order.ts";
 
 /** An instance that has left. */
@@ -28,7 +29,9 @@ export class Service {
   revision = 0;
   /** Whether it has held instances. */
   isProtected = false;
-  /** The revision at which the watch last reported `isProtected`. */
+  /** Null while unknown: a snapshot has no split for an empty service. */
+  trafficSplit: TrafficSplitJson | null = {};
+  /** The revision at which the page last learned `isProtected` and `trafficSplit` from the watch; 0 for never. */
   markedRevision = 0;
   /** The instance that left last, if this page knows of one. */
   lastInstance: ServiceJson["lastInstance"];
@@ -136,7 +139,7 @@ export class WatchedRegistry {
     this.revision = event.revision;
     switch (event.type) {
       case "snapshot":
-        return this.#replace(event.services, event.revision);
+        return this.#replace(event);
       case "put": {
         const service = this.service(event.instance.service);
         service.instances.set(event.instance.id, event.instance);
@@ -155,6 +158,7 @@ export class WatchedRegistry {
       case "service": {
         const service = this.service(event.service);
         service.isProtected = event.protected;
+        service.trafficSplit = event.trafficSplit ?? {};
         service.markedRevision = event.revision;
         return service.changed(event.revision);
       }
@@ -176,6 +180,7 @@ export class WatchedRegistry {
   addListed({ revision, services }: Json<"services">): void {
     for (const { name, protected: isProtected, lastInstance } of services) {
       const service = this.service(name);
+      if (service.markedRevision === 0) service.trafficSplit = null;
       if (revision >= service.markedRevision) service.isProtected = isProtected;
       if (revision >= service.revision) service.lastInstance = lastInstance;
       else service.lastInstance ??= lastInstance;
@@ -189,12 +194,18 @@ export class WatchedRegistry {
       .slice(0, departuresMax);
   }
 
-  #replace(services: Readonly<Record<string, readonly InstanceJson[]>>, revision: number): void {
+  #replace({
+    services,
+    trafficSplits = {},
+    revision,
+  }: Extract<Json<"watchEvent">, { type: "snapshot" }>): void {
     this.isLoaded = true;
     this.services.clear();
     for (const [name, instances] of Object.entries(services)) {
       const service = this.service(name);
       for (const instance of instances) service.instances.set(instance.id, instance);
+      service.markedRevision = revision;
+      if (Object.hasOwn(trafficSplits, name)) service.trafficSplit = trafficSplits[name]!;
       service.changed(revision);
     }
   }

@@ -6,6 +6,7 @@
  *   #/?q=tag:blue            the services that a search finds
  *   #/services/team-a        the services of another namespace
  *   #/services/team-a/pay    one service
+ *   #/services/team-a/pay/consumers, …/history
  *   #/machines/team-a/HOST   its instances on one machine
  *   #/history/team-a         the history of all its services
  *   #/configurations/team-a  its configurations
@@ -46,8 +47,8 @@ export function readRoute(fragment: string): Route {
   const [namespace = home.namespace, ...item] = rest;
   const page = pagesOfNamespace.find((one) => one === first);
   if (page !== undefined) return { ...home, page, namespace, item, search };
-  const [service = ""] = item;
-  return { ...home, page: service === "" ? "services" : "service", namespace, service, search };
+  const [service = "", ...tab] = item;
+  return { ...home, page: service === "" ? "services" : "service", namespace, service, item: tab, search };
 }
 
 export function writeRoute(route: Partial<Route>): string {
@@ -58,7 +59,7 @@ export function writeRoute(route: Partial<Route>): string {
 
 function pathOf({ page, namespace, service, item }: Route): readonly string[] {
   if (isOfCluster(page)) return [page, ...item];
-  if (page === "service") return ["services", namespace, service];
+  if (page === "service") return ["services", namespace, service, ...item];
   if (namespace !== home.namespace || item.length > 0) return [page, namespace, ...item];
   return page === "services" ? [] : [page];
 }

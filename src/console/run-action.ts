@@ -63,7 +63,10 @@ export async function runAction(
 
   const pollings: (Json<"polling"> | undefined)[] = [];
   const gaps: string[] = [];
-  for (const { call, polling: first } of replies) {
+  // A consumer that has read the last drain of a service knows the earlier ones too.
+  const inOrder = replies.toSorted((left, right) => (left.revision ?? 0) - (right.revision ?? 0));
+  const lastDrains = new Map(inOrder.map((reply) => [reply.call.drains, reply]));
+  for (const { call, polling: first } of lastDrains.values()) {
     const { path, drains: service } = call;
     if (service === undefined) continue;
     let polling = first;

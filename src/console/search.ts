@@ -1,6 +1,6 @@
 /**
  * The search language: words, and conditions such as `tag:blue`, `version:2.1`, `zone:eu-1`, `status:down` or
- * `owner=payments` for metadata.
+ * `owner=payments` for metadata. A condition matches the beginning of a value, but `version:"2.1"` only the whole.
  */
 
 import { shownMetadata } from "../base/lib/reserved.ts";
@@ -18,10 +18,10 @@ export interface Query {
 export function parseQuery(text: string): Query {
   const words: string[] = [];
   const conditions: Query["conditions"][number][] = [];
-  for (const part of text.toLowerCase().split(/\s+/)) {
+  for (const part of text.toLowerCase().match(/version:".*?"(?!\S)|\S+/g) ?? []) {
     const condition = conditionIn(part);
     if (condition !== null) conditions.push(condition);
-    else if (part !== "") words.push(part);
+    else words.push(part);
   }
   return { text, words, conditions };
 }
@@ -40,6 +40,7 @@ function conditionIn(part: string): Query["conditions"][number] | null {
     case "tag":
       return ({ tags }) => tags.some((tag) => tag.toLowerCase().startsWith(value));
     case "version":
+      if (/^".*"$/.test(value)) return ({ version = "" }) => version.toLowerCase() === value.slice(1, -1);
       return ({ version }) => version?.toLowerCase().startsWith(value) === true;
     case "zone":
       return ({ zone }) => zone?.toLowerCase().startsWith(value) === true;

@@ -53,7 +53,7 @@ export function remarksOn(counts: Counts): string {
 }
 
 /** The share of each state. The words beside it say the same. */
-function Bar({ counts }: { readonly counts: Counts }) {
+export function Bar({ counts }: { readonly counts: Counts }) {
   const { up, suspect, starting, draining, outOfService: paused } = counts;
   const parts = { up: up - suspect, suspect, starting, draining, down: failingOf(counts), paused };
   return (

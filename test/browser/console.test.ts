@@ -78,6 +78,7 @@ test("an instance is drained, and the page reports it when it is in effect", asy
   await page.getByRole("button", { name: "Close" }).press("Enter");
   await expectShown(page.getByRole("button", { name: /^b1 draining/ }));
   await expectShown(page.locator(":focus").filter({ hasText: "b1" }));
+  await page.getByRole("navigation", { name: "This service" }).getByRole("link", { name: "History" }).click();
   await expectShown(page.getByText("changed its status, up -> draining: deploy"));
 });
 
@@ -180,15 +181,17 @@ test("a new version gets some of the calls, and the page says how many", async (
   const { page, follower } = await openConsole(context, "#/services/default/orders");
   for (const version of ["v1", "v2"]) await register(follower, `orders/instances/${version}`, { version });
   const versions = page.getByRole("region", { name: "Versions" });
-  await expectShown(versions.getByText("50% of the calls, 1 instance up").first());
+  await expectShown(versions.getByText("50% of the calls").first());
   await versions.getByRole("button", { name: "Split the calls" }).click();
   await page.getByLabel("Percentage for version v2").fill("5");
   await expectAccessible(page);
   await page.getByRole("dialog").getByRole("button", { name: "Split the calls" }).click();
   await expectShown(page.getByText(/^Done after/));
   await page.getByRole("button", { name: "Close" }).click();
-  await expectShown(versions.getByText("95% of the calls, 1 instance up"));
+  await expectShown(versions.getByText("95% of the calls"));
   await expectAccessible(page);
+  await page.goto(follower.clientUrl);
+  await expectShown(page.getByRole("link", { name: /^orders split v2: 5%/ }));
 });
 
 test("who watches sees the leader die, and another one lead", async (context) => {

@@ -12,8 +12,20 @@ test("a service's page shows who discovers it at any member", async (context) =>
   await fetch(`${second!.clientUrl}/text/web`);
   await fetch(`${second!.clientUrl}/eureka/apps`);
   await page.goto(`${first!.clientUrl}/#/services/default/web`);
+  await page.getByRole("link", { name: "Consumers" }).click();
   const consumers = page.getByRole("region", { name: "Consumers" });
   await expectShown(consumers.getByRole("row", { name: /127\.0\.0\.1 text this service .* ago/ }));
   await expectShown(consumers.getByRole("row", { name: /eureka many services/ }));
   await expectAccessible(page);
+});
+
+test("a service that only the console has looked at has no consumer", async (context) => {
+  const page = await openPage(context);
+  const member = getCluster().member("n1");
+  await getCluster().request(member, "PUT", "/v1/namespaces/x/services/old/instances/a", {
+    host: "127.0.0.1",
+    port: 80,
+  });
+  await page.goto(`${member.clientUrl}/#/services/x/old/consumers`);
+  await expectShown(page.getByText("No client has discovered this service"));
 });

@@ -31,7 +31,7 @@ test("when the whole fleet goes silent, the console marks the held instances and
   await expect.poll(() => member.log, { timeout: 10_000 }).toContain("expiry is held");
   expect(member.log).not.toContain("mass-expiry");
 
-  await page.getByRole("link", { name: /s0/ }).click();
+  await page.getByRole("link", { name: /^s0 3 held/ }).click();
   await expectShown(page.getByRole("button", { name: /i0.*held \(silence\): last heard .* ago, leaves in/ }));
   await page.getByRole("button", { name: "Release 3 held instances" }).click();
   await expectAccessible(page);

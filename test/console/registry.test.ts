@@ -64,6 +64,7 @@ test.each([
   "#/services/team-a",
   "#/services/default/pay?q=a1",
   "#/services/team%3Aa/web%40eu",
+  "#/services/default/pay/history?q=a1",
   "#/history",
   "#/history/team-a?q=a1",
   "#/cluster",
@@ -89,4 +90,16 @@ test("a list of services that arrives late does not undo what the watch has repo
   registry.apply({ type: "put", revision: 4, instance: instance("pay", "c2") }, 0);
   registry.addListed({ revision: 1, services: listed });
   expect([...registry.services.values()].map(({ health }) => health)).toEqual(["none", "suspect", "suspect"]);
+});
+
+test("a split comes with the snapshot and its changes, and is unknown for a service that the snapshot lacks", () => {
+  const registry = new WatchedRegistry("default");
+  const services = { web: [instance("web", "a1")], constructor: [instance("constructor", "b1")] };
+  registry.apply({ type: "snapshot", revision: 1, services, trafficSplits: { web: { v2: 5 } } }, 0);
+  const { facts } = registry.service("web");
+  registry.addListed({ revision: 1, services: [facts, { ...facts, name: "empty" }] });
+  const splits = () => [...registry.services.values()].map(({ trafficSplit }) => trafficSplit);
+  expect(splits()).toEqual([{ v2: 5 }, {}, null]);
+  registry.apply({ type: "service", revision: 2, namespace: "default", service: "web", protected: false }, 0);
+  expect(splits()).toEqual([{}, {}, null]);
 });

@@ -44,3 +44,15 @@ test("instances are found by the same search", () => {
     "a2",
   ]);
 });
+
+test.each([
+  ["version:2.1", ["2.1", "2.10", "2.1 beta"]],
+  ['version:"2.1"', ["2.1"]],
+  ['version:"2.1 Beta" a1', ["2.1 beta"]],
+  ['version:""', [undefined]],
+])("%s finds the versions %j", (text, found) => {
+  const versions = ["2.1", "2.10", "2.1 beta", undefined];
+  expect(
+    versions.filter((version) => findsInstance(parseQuery(text), instance("web", "a1", { version }))),
+  ).toEqual(found);
+});

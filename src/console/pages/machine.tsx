@@ -10,7 +10,7 @@ import { signOfAgent, useAgents } from "../agents.ts";
 import type { App } from "../app.ts";
 import { InstanceList } from "../instance-list.tsx";
 import { machineOf, machinesIn, servicesOnlyOn } from "../machines.ts";
-import { Mark, stateOfMachine } from "../marks.tsx";
+import { Mark, stateOfGroup } from "../marks.tsx";
 import { count } from "../registry.ts";
 import { writeRoute } from "../route.ts";
 import { remarksOn } from "../summary-row.tsx";
@@ -28,7 +28,7 @@ export function MachinePage({ app }: { readonly app: App }) {
   const present = (): readonly InstanceJson[] => machinesIn(registry).get(host) ?? [];
   const instances = present();
   const counts = count(instances);
-  const { sign, word } = stateOfMachine(counts);
+  const { sign, word } = stateOfGroup(counts);
   const alone = servicesOnlyOn(registry, instances);
   return (
     <>

@@ -5,7 +5,7 @@ import { counted } from "../../base/lib/in-words.ts";
 import { signOfAgent, useAgents } from "../agents.ts";
 import type { App } from "../app.ts";
 import { machinesIn } from "../machines.ts";
-import { stateOfMachine, type Sign } from "../marks.tsx";
+import { stateOfGroup, type Sign } from "../marks.tsx";
 import { compareNames } from "../order.ts";
 import { count } from "../registry.ts";
 import { writeRoute } from "../route.ts";
@@ -32,7 +32,7 @@ export function MachinesPage({ app }: { readonly app: App }) {
       const name = agent === undefined ? host : `${agent.node} (${host})`;
       if (!findsName(query, name) && !instances.some((one) => findsInstance(query, one))) return [];
       const counts = count(instances);
-      const { sign, word } = stateOfMachine(counts);
+      const { sign, word } = stateOfGroup(counts);
       const worst = worstFirst.find((one) => one === sign || one === (agent && signOfAgent(agent))) ?? sign;
       const state = { sign: worst, word: counts.total === 0 ? "no instances" : word };
       return { host, name, counts, state, remark: agent && agentInWords(agent, Date.now()) };

@@ -1,4 +1,4 @@
-/** One service: its instances, why some of them are not found, and what has happened to it. */
+/** One service: its versions, and below them its instances, its consumers or its history. */
 
 import { holdBehind } from "../../api/diagnosis/holds.ts";
 import { useState } from "preact/hooks";
@@ -16,11 +16,15 @@ import { Problems } from "../problems.tsx";
 import { writeRoute } from "../route.ts";
 import { findsInstance, parseQuery } from "../search.ts";
 import { useAsked } from "../use-response.ts";
-import { TrafficSplit } from "../traffic-split.tsx";
+import { Versions } from "../versions.tsx";
 import { Search } from "./search.tsx";
 
+/** By their part of the address. */
+const tabs = { "": "Instances", consumers: "Consumers", history: "History" } as const;
+
 export function ServicePage({ app }: { readonly app: App }) {
-  const { namespace, service: name, search } = app.route;
+  const { namespace, service: name, item, search } = app.route;
+  const tab = item[0] === "consumers" || item[0] === "history" ? item[0] : "";
   const service = app.live.registry.services.get(name);
   const path = servicePath(namespace, name);
   const version = service?.revision ?? 0;
@@ -60,14 +64,34 @@ export function ServicePage({ app }: { readonly app: App }) {
         />
       )}
       <Release app={app} instances={instances} />
-      {search !== "" && found.length === 0 && <WhereIsIt search={search} events={events} />}
-      <section aria-label="Instances">
-        <Search app={app} label="Search instances and history" />
-        <InstanceList app={app} instances={found} of="service" name={name} />
-      </section>
-      {service !== undefined && <TrafficSplit app={app} service={service} />}
-      <Consumers path={path} />
-      <History events={events} />
+      {service !== undefined && <Versions app={app} service={service} />}
+      <nav class="parts" aria-label="This service">
+        {Object.entries(tabs).map(([part, title]) => (
+          <a
+            key={part}
+            href={writeRoute({ ...app.route, item: part === "" ? [] : [part] })}
+            aria-current={part === tab ? "page" : undefined}
+          >
+            {title}
+          </a>
+        ))}
+      </nav>
+      {tab === "" && (
+        <section aria-label="Instances">
+          <Search app={app} label="Search instances" />
+          {search !== "" && found.length === 0 && (
+            <WhereIsIt search={search} events={query.conditions.length === 0 ? events : []} />
+          )}
+          <InstanceList app={app} instances={found} of="service" name={name} />
+        </section>
+      )}
+      {tab === "consumers" && <Consumers path={path} />}
+      {tab === "history" && (
+        <section class="history" aria-label="History">
+          <Search app={app} label="Search the history" placeholder="Search for an id" />
+          {history !== null && <History events={events} />}
+        </section>
+      )}
     </>
   );
 }
@@ -126,10 +150,9 @@ const eventsShown = 30;
 
 function History({ events }: { readonly events: readonly HistoryEventJson[] }) {
   const [isWhole, setWhole] = useState(false);
-  if (events.length === 0) return null;
+  if (events.length === 0) return <p class="more quiet">No such events are known.</p>;
   return (
-    <section class="history" aria-labelledby="history">
-      <h2 id="history">What happened</h2>
+    <>
       <ol class="plain">
         {events.slice(0, isWhole ? events.length : eventsShown).map((event) => (
           <EventRow key={event.revision} event={event} time={`${ageOf(event)} ago`}>
@@ -142,6 +165,6 @@ function History({ events }: { readonly events: readonly HistoryEventJson[] }) {
           Show all {events.length}
         </button>
       )}
-    </section>
+    </>
   );
 }

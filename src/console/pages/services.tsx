@@ -107,6 +107,7 @@ function headline(
 function Row(props: { readonly service: Service; readonly namespace: string; readonly query: Query }) {
   const { service, namespace, query } = props;
   const { counts, name } = service;
+  const split = Object.entries(service.trafficSplit ?? {});
   // A search that matched an instance stays, to show that instance.
   const search = findsName(query, name) ? "" : query.text;
   return (
@@ -116,6 +117,11 @@ function Row(props: { readonly service: Service; readonly namespace: string; rea
       state={stateOfService(service)}
       counts={counts}
       labels={counts.versions}
+      remark={
+        split.length === 0
+          ? undefined
+          : `split ${split.map(([version, percent]) => `${version}: ${percent}%`).join(", ")}`
+      }
     />
   );
 }

@@ -1,0 +1,125 @@
+/** The versions of a service: their health and their share of the calls, and the dialogs that drain one or split the calls. */
+
+import { useState } from "preact/hooks";
+import { percentInWords, problemsOfSplit, sharesOf, type VersionShare } from "../api/diagnosis/split.ts";
+import type { InstanceJson } from "../api/types.ts";
+import { ActionDialog } from "./action-dialog.tsx";
+import { splitActions, versionActions, type Action } from "./actions.ts";
+import type { App } from "./app.ts";
+import { Mark, stateOfGroup } from "./marks.tsx";
+import { compareNames } from "./order.ts";
+import { Problems } from "./problems.tsx";
+import { count, type Service } from "./registry.ts";
+import { writeRoute } from "./route.ts";
+import { Bar, remarksOn } from "./summary-row.tsx";
+
+interface Props {
+  readonly app: App;
+  readonly service: Service;
+}
+
+interface Drain {
+  readonly version: string;
+  readonly action: Action;
+}
+
+/** Shows nothing while no instance has a version. */
+export function Versions({ app, service }: Props) {
+  const [isSplitting, setSplitting] = useState(false);
+  const [drain, setDrain] = useState<Drain | null>(null);
+  const { name, trafficSplit: split } = service;
+  if (split === null) return null;
+  const instances = [...service.instances.values()];
+  const versions = sharesOf(split, instances).toSorted((left, right) =>
+    compareNames(left.version ?? "", right.version ?? ""),
+  );
+  if (drain === null && versions.every(({ version }) => version === null)) return null;
+  const hasSplit = Object.keys(split).length > 0;
+  const named = versions.flatMap(({ version, percent }) => (version === null ? [] : [[version, percent]]));
+  return (
+    <section class="versions" aria-labelledby="versions">
+      <h2 id="versions">Versions</h2>
+      <Problems problems={problemsOfSplit(service, split, instances)} />
+      <ul class="plain">
+        {versions.map((share) => (
+          <Row key={share.version} app={app} service={service} share={share} onDrain={setDrain} />
+        ))}
+      </ul>
+      {app.may("operate") && <button onClick={() => setSplitting(true)}>Split the calls</button>}
+      {isSplitting && (
+        <ActionDialog
+          app={app}
+          title={`Calls of ${name}`}
+          actions={splitActions(service, hasSplit)}
+          shares={Object.fromEntries(named) as Readonly<Record<string, number | null>>}
+          onClose={() => setSplitting(false)}
+        >
+          <p class="state quiet">
+            {hasSplit ? "The calls are split by version." : "The calls go to all instances, by their weight."}
+          </p>
+        </ActionDialog>
+      )}
+      {drain !== null && (
+        <ActionDialog
+          app={app}
+          title={`${drain.action.title} version ${drain.version} of ${name}`}
+          actions={[drain.action]}
+          onClose={() => setDrain(null)}
+        >
+          <p class="state quiet">This changes only the instances that are registered now.</p>
+          {drain.action.title === "Drain" &&
+            !versions.some(({ version, up }) => version !== drain.version && up > 0) && (
+              <div class="problem">
+                <Mark sign="suspect" />
+                <p>{name} will have no instance that is up.</p>
+              </div>
+            )}
+        </ActionDialog>
+      )}
+    </section>
+  );
+}
+
+function Row(props: Props & { readonly share: VersionShare; readonly onDrain: (drain: Drain) => void }) {
+  const { app, service, share, onDrain } = props;
+  const { namespace, name } = service;
+  const { version, percent, callsPercent } = share;
+  // A new snapshot replaces `service` while a dialog is open.
+  const present = (): readonly InstanceJson[] =>
+    [...(app.live.registry.services.get(name)?.instances.values() ?? [])].filter(
+      (one) => (one.version ?? null) === version,
+    );
+  const counts = count(present());
+  const { sign, word } =
+    counts.total === 0 ? ({ sign: "empty", word: "no instances" } as const) : stateOfGroup(counts);
+  return (
+    <li>
+      <Mark sign={sign} />
+      <a
+        href={writeRoute({ page: "service", namespace, service: name, search: `version:"${version ?? ""}"` })}
+      >
+        {version ?? "no version"}
+      </a>
+      <Bar counts={counts} />
+      <span>{[word, remarksOn(counts)].filter(Boolean).join(", ")}</span>
+      <span class="quiet">
+        {percentInWords(callsPercent)} of the calls
+        {percent !== null && percent !== callsPercent && <>, set to {percent}%</>}
+      </span>
+      <span class="actions">
+        {version !== null &&
+          versionActions(service, version, present)
+            .filter(({ right }) => app.may(right))
+            .map((action) => (
+              <button
+                key={action.title}
+                aria-label={`${action.title} version ${version}`}
+                onClick={() => onDrain({ version, action })}
+              >
+                {action.title}
+              </button>
+            ))}
+      </span>
+    </li>
+  );
+}
