@@ -18,6 +18,7 @@ import { WatchedRegistry, type Departure } from "./registry.ts";
  */
 const silentMsMax = 7_000;
 const clusterEveryMs = 2_000;
+const readOnceMs = 30_000;
 const reconnectMs = { first: 300, max: 3_000 };
 
 export type Access = Omit<Json<"caller">, "grants" | "rights"> & { readonly grants: readonly Grant[] };
@@ -147,15 +148,7 @@ export class Live {
       { signal },
     );
     this.registry.addDepartures(events.map(departureOf));
-    for (let next: string | undefined = ""; next !== undefined;) {
-      const query = new URLSearchParams({ limit: "1000", prefix: this.access?.servicePrefix ?? "" });
-      if (next !== "") query.set("cursor", next);
-      // A load balancer may choose a member that is behind the watch.
-      query.set("minRevision", this.#cursor);
-      const page: Json<"services"> = await ask(`${servicesPath(this.namespace)}?${query}`, { signal });
-      this.registry.addListed(page);
-      next = page.next;
-    }
+    await addList(this.registry, this.place, this.#cursor, signal);
     this.#onChange();
   }
 
@@ -216,6 +209,42 @@ export class Live {
     if (this.#isOver || document.hidden || !(error instanceof ApiError)) return;
     this.trouble = { sinceMs: this.trouble?.sinceMs ?? Date.now(), error };
     this.#onChange();
+  }
+}
+
+/** The services of a namespace as they are now, without following them. `place` is as `Live.place`. */
+export async function readOnce(place: URLSearchParams, end: AbortSignal): Promise<WatchedRegistry> {
+  const registry = new WatchedRegistry(place.get("namespace")!);
+  const leave = new AbortController();
+  const signal = AbortSignal.any([end, AbortSignal.timeout(readOnceMs)]);
+  try {
+    const request = { accept: "application/x-ndjson", signal: AbortSignal.any([signal, leave.signal]) };
+    for await (const line of linesOf(await send(`/v1/watch?${place}`, request), () => {})) {
+      registry.apply(JSON.parse(line) as Json<"watchEvent">, Date.now());
+      if (registry.isLoaded) break;
+    }
+  } finally {
+    leave.abort();
+  }
+  if (!registry.isLoaded) throw new Error("the watch ended before its snapshot");
+  await addList(registry, place, String(registry.revision), signal);
+  return registry;
+}
+
+/** `minRevision`: that of the watch, because a load balancer may choose a member that is behind it. */
+async function addList(
+  registry: WatchedRegistry,
+  place: URLSearchParams,
+  minRevision: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const path = servicesPath(place.get("namespace")!);
+  for (let next: string | undefined = ""; next !== undefined;) {
+    const query = new URLSearchParams({ limit: "1000", prefix: place.get("prefix") ?? "", minRevision });
+    if (next !== "") query.set("cursor", next);
+    const page: Json<"services"> = await ask(`${path}?${query}`, { signal });
+    registry.addListed(page);
+    next = page.next;
   }
 }
 

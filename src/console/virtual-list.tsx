@@ -23,14 +23,15 @@ export function VirtualList<Item>(props: {
   /** The pixels of the list that are drawn. */
   const [window, setWindow] = useState({ from: 0, to: innerHeight + beyond });
 
+  const follow = (): void => {
+    // In steps, so that most scroll events draw nothing.
+    const top = Math.round(-(list.current?.getBoundingClientRect().top ?? 0) / 100) * 100;
+    const [from, to] = [top - beyond, top + innerHeight + beyond];
+    setWindow((known) => (known.from === from && known.to === to ? known : { from, to }));
+  };
+  // The list also moves without a scroll event, when another list above it changes.
+  useLayoutEffect(follow, [items]);
   useLayoutEffect(() => {
-    const follow = (): void => {
-      // In steps, so that most scroll events draw nothing.
-      const top = Math.round(-(list.current?.getBoundingClientRect().top ?? 0) / 100) * 100;
-      const [from, to] = [top - beyond, top + innerHeight + beyond];
-      setWindow((known) => (known.from === from && known.to === to ? known : { from, to }));
-    };
-    follow();
     addEventListener("scroll", follow, { passive: true });
     addEventListener("resize", follow);
     return () => {

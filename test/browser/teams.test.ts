@@ -19,6 +19,7 @@ const tokens = [
   { name: "admin", rights: accessRights },
   { name: "team", grants: { write: ["services:w", "keys:team/"] } },
   { name: "reads-all", grants: { read: ["services"], write: ["services:w"] } },
+  { name: "two-places", grants: { read: ["services:w", "prod/services:shop"] } },
   { name: "only-keys", grants: { read: ["keys"] } },
 ].map((token) => ({ ...token, sha256: hash("sha256", token.name) }));
 
@@ -153,6 +154,23 @@ test("a team that drains a shared machine is told its grants once, in a text tha
   const result = page.getByText("6 of 7 requests failed.");
   expect((await result.textContent())?.match(/It may read/g)).toHaveLength(1);
   expect(await layoutFaults(page)).toEqual([]);
+});
+
+test("a team's search finds its services in another namespace, and no others", async (context) => {
+  const { page, url, statusOf } = await setUp(context);
+  const instance = { host: "10.0.0.1", port: 80, ttlMs: 600_000 };
+  for (const place of [
+    "default/services/web",
+    "prod/services/shop",
+    "prod/services/pay",
+    "secret/services/shop",
+  ])
+    await statusOf("admin", "PUT", `/v1/namespaces/${place}/instances/a1`, instance);
+  await page.goto(`${url}/#/?q=10.0.0.1`);
+  await logIn(page, "two-places");
+  const elsewhere = page.getByRole("region", { name: "In other namespaces" });
+  await expectShown(elsewhere.getByText("1 service.", { exact: true }));
+  await expectShown(elsewhere.getByRole("link", { name: "shop (namespace prod)" }));
 });
 
 test("with anonymous grants a visitor reads, logs in for more, and sees who comes without a token", async (context) => {

@@ -2,11 +2,16 @@
 
 import { useState } from "preact/hooks";
 import { holdsIn } from "../../api/diagnosis/holds.ts";
-import { failingOf, healths } from "../../api/diagnosis/service.ts";
+import { failingOf, healths, titleOf } from "../../api/diagnosis/service.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { Mark, stateOfService } from "../marks.tsx";
-import { TroubledNamespaces, useOtherNamespaces, type OtherNamespaces } from "../namespaces.tsx";
+import {
+  TroubledNamespaces,
+  useOtherNamespaces,
+  useServicesIn,
+  type OtherNamespaces,
+} from "../namespaces.tsx";
 import { compareNames } from "../order.ts";
 import type { Departure, WatchedRegistry, Service } from "../registry.ts";
 import { writeRoute } from "../route.ts";
@@ -24,15 +29,22 @@ export function ServicesPage({ app }: { readonly app: App }) {
   const others = useOtherNamespaces(namespace);
   if (!registry.isLoaded) return <p class="quiet">Loading the services …</p>;
   const services = [...registry.services.values()];
+  const query = parseQuery(search);
+  const elsewhere = search.trim() !== "" && <Elsewhere app={app} others={others} query={query} />;
   if (services.length === 0)
     return (
       <>
         <NamespaceChoice app={app} />
         <TroubledNamespaces troubled={others.troubled} />
+        {others.names.length > 0 && (
+          <section class="search-only" aria-label="Services">
+            <Search app={app} label="Search services" />
+            {elsewhere}
+          </section>
+        )}
         <FirstSteps namespace={namespace} />
       </>
     );
-  const query = parseQuery(search);
   const left = new Set(
     registry.departures.filter((one) => findsDeparture(query, one)).map((one) => one.service),
   );
@@ -50,7 +62,8 @@ export function ServicesPage({ app }: { readonly app: App }) {
           <Search app={app} label="Search services" />
           {matching.length < services.length && (
             <p class="quiet" role="status">
-              {counted(found.length, "service")} of {services.length}.{" "}
+              {counted(found.length, "service")} of {services.length}
+              {others.names.length > 0 && ` in ${namespace}`}.{" "}
               <button class="link" onClick={() => app.replaceRoute({ search: "" })}>
                 Show all
               </button>
@@ -60,7 +73,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
             label="Services, the worst first"
             items={found}
             keyOf={({ name }) => name}
-            row={(service) => <Row service={service} namespace={namespace} query={query} />}
+            row={(service) => <Row service={service} title={service.name} query={query} />}
           />
           {hidden > 0 && (
             <p class="more quiet">
@@ -70,10 +83,35 @@ export function ServicesPage({ app }: { readonly app: App }) {
               </button>
             </p>
           )}
+          {elsewhere}
         </section>
         <Departures registry={registry} namespace={namespace} />
       </div>
     </>
+  );
+}
+
+/** What the search finds in the other namespaces. */
+function Elsewhere(props: { readonly app: App; readonly others: OtherNamespaces; readonly query: Query }) {
+  const { app, others, query } = props;
+  const { services, unread } = useServicesIn(app.live, others.names);
+  if (others.areKnown && others.names.length === 0) return null;
+  const found = services.filter((service) => findsService(query, service)).toSorted(worstFirst);
+  const isWhole = others.areKnown && unread.length === 0;
+  return (
+    <section class="more" aria-labelledby="elsewhere">
+      <h2 id="elsewhere">In other namespaces</h2>
+      <p class="quiet" role="status">
+        {counted(found.length, "service")}
+        {isWhole ? "." : " so far. Not all namespaces have been searched yet."}
+      </p>
+      <VirtualList
+        label="Services of other namespaces, the worst first"
+        items={found}
+        keyOf={({ namespace, name }) => `${namespace} ${name}`}
+        row={(service) => <Row service={service} title={titleOf(service)} query={query} />}
+      />
+    </section>
   );
 }
 
@@ -88,11 +126,11 @@ function headline(
   services: readonly Service[],
   isHeld: boolean,
   namespace: string,
-  { exist, areKnown, troubled }: OtherNamespaces,
+  { names, areKnown, troubled }: OtherNamespaces,
 ): string {
   const bad = services.filter(({ needsAttention }) => needsAttention).length;
   const used = services.filter(({ health }) => health !== "empty").length;
-  const here = exist || !areKnown ? ` in ${namespace}` : "";
+  const here = names.length > 0 || !areKnown ? ` in ${namespace}` : "";
   if (bad > 0)
     return `${bad} of ${counted(used, "service")} ${bad === 1 ? "needs" : "need"} attention${here}`;
   if (troubled.length > 0)
@@ -104,16 +142,16 @@ function headline(
   return used === 1 ? `The service is healthy${here}` : `All ${used} services are healthy${here}`;
 }
 
-function Row(props: { readonly service: Service; readonly namespace: string; readonly query: Query }) {
-  const { service, namespace, query } = props;
-  const { counts, name } = service;
+function Row(props: { readonly service: Service; readonly title: string; readonly query: Query }) {
+  const { service, title, query } = props;
+  const { counts, namespace, name } = service;
   const split = Object.entries(service.trafficSplit ?? {});
   // A search that matched an instance stays, to show that instance.
   const search = findsName(query, name) ? "" : query.text;
   return (
     <SummaryRow
       href={writeRoute({ page: "service", namespace, service: name, search })}
-      name={name}
+      name={title}
       state={stateOfService(service)}
       counts={counts}
       labels={counts.versions}
