@@ -24,7 +24,7 @@ export function Checks({ checks }: { readonly checks: readonly CheckState[] }) {
 
 /** For the column of leases, where an instance has none. */
 export function checksInShort(checks: readonly CheckState[]): string {
-  return checks.length === 0 ? "none" : `by ${counted(checks.length, "check")}`;
+  return checks.length === 0 ? "none" : `none; ${counted(checks.length, "check")}`;
 }
 
 function signOf({ status, member, held }: CheckState): Sign {

@@ -14,6 +14,11 @@ export function EventRow(props: {
 }) {
   const { event, time, children } = props;
   const { at, id, by } = event;
+  // The word before it names the change of status.
+  const reason =
+    event.type === "check"
+      ? reasonInWords(event)?.replace(/^\w+ -> (?:up|down): /, "")
+      : reasonInWords(event);
   return (
     <li>
       <time dateTime={at} title={new Date(at).toLocaleString()}>
@@ -22,18 +27,20 @@ export function EventRow(props: {
       <Mark sign={signOf(event)} />
       <span>
         <strong>{children}</strong> {id === undefined ? "changed" : wordOf(event).toLowerCase()}
-        <span class="quiet">
-          {[reasonInWords(event), by && `by ${by}`].filter(Boolean).map((why) => `, ${why}`)}
-        </span>
+        <span class="quiet">{[reason, by && `by ${by}`].filter(Boolean).map((why) => `, ${why}`)}</span>
       </span>
     </li>
   );
 }
 
 /** The reason of a check's event begins with the change of status, if there is one. */
-function signOf({ type, reason = "" }: HistoryEventJson): Sign {
-  if (type !== "check") return signs[type] ?? "starting";
-  const [, status] = /^\w+ -> (\w+):/.exec(reason) ?? [];
+function statusAfterCheck({ type, reason = "" }: HistoryEventJson): string | undefined {
+  return type === "check" ? /^\w+ -> (\w+):/.exec(reason)?.[1] : undefined;
+}
+
+function signOf(event: HistoryEventJson): Sign {
+  if (event.type !== "check") return signs[event.type] ?? "starting";
+  const status = statusAfterCheck(event);
   return status === "down" ? "gone" : status === "up" ? "up" : "starting";
 }
 
@@ -61,8 +68,9 @@ const words: Readonly<Record<string, string>> = {
   check: "Was checked",
 };
 
-export function wordOf({ type }: HistoryEventJson): string {
-  return words[type] ?? type;
+export function wordOf(event: HistoryEventJson): string {
+  const status = statusAfterCheck(event);
+  return status === "down" || status === "up" ? `Went ${status}` : (words[event.type] ?? event.type);
 }
 
 export function ageOf({ at }: HistoryEventJson): string {

@@ -168,8 +168,9 @@ function Facts({
   return (
     <>
       <p class="state">
-        <Mark sign={sign} /> {remark === "" ? word : instance.held ? remark : `${word}: ${remark}`}
-        {status !== "up" && ". Clients do not find it."}
+        <Mark sign={sign} />{" "}
+        {remark === "" || remark === "drained" ? word : instance.held ? remark : `${word}: ${remark}`}
+        {status !== "up" && ". Discovery does not return it."}
       </p>
       <Checks checks={checks} />
       <dl class="facts">

@@ -2,7 +2,6 @@
 
 import { isUnfinished, pollingGaps, pollingProgress } from "../api/diagnosis/polling.ts";
 import type { Json } from "../api/types.ts";
-import { timeInWords } from "../base/lib/in-words.ts";
 import { awaitPolls } from "../client/await-polls.ts";
 import { inParallel } from "../client/in-parallel.ts";
 import type { Action, ApiRequest, Input } from "./actions.ts";
@@ -88,11 +87,10 @@ export async function runAction(
   if (shortfalls().length > 0) return { kind: "failed", text: inShort(shortfalls()) };
   if (pollings.some(isUnfinished))
     return { kind: "failed", text: `Not all consumers know yet. ${inShort(gaps)} Repeat it to wait longer.` };
-  const tookMs = Math.max(1, performance.now() - startedMs);
-  const place = revision === 0 ? "" : `, as revision ${revision}`;
+  const place = revision === 0 ? "" : ` (revision ${revision})`;
   const allKnow = pollings.length > 0 && pollings.every((one) => one?.allKnow === true);
   const clients = allKnow ? "All consumers know." : inShort(gaps);
-  return { kind: "done", text: `Done after ${timeInWords(tookMs)}${place}. ${clients}`.trimEnd() };
+  return { kind: "done", text: `Done${place}. ${clients}`.trimEnd() };
 }
 
 async function sendCall(call: ApiRequest): Promise<Reply | ApiError> {

@@ -74,7 +74,7 @@ test("an instance is drained, and the page reports it when it is in effect", asy
   expect(await page.getByRole("dialog").getByRole("status").textContent()).toBe("");
   await page.getByRole("button", { name: "Drain" }).click();
   // On a busy machine a client may learn it too late for the first answer.
-  await expectShown(page.getByText(/^Done after .* All consumers know\.$|not every client knows yet/));
+  await expectShown(page.getByText(/^Done .* All consumers know\.$|not every client knows yet/));
   await page.getByRole("button", { name: "Close" }).press("Enter");
   await expectShown(page.getByRole("button", { name: /^b1 draining/ }));
   await expectShown(page.locator(":focus").filter({ hasText: "b1" }));
@@ -91,7 +91,7 @@ test("a drain shows which consumer it waits for, until that one has polled again
   await page.getByRole("button", { name: "Drain" }).click();
   await expectShown(page.getByText(/^Waiting up to .* for 1 consumer to poll polled again: text at/));
   await poll();
-  await expectShown(page.getByText(/^Done after .* All consumers know\.$/));
+  await expectShown(page.getByText(/^Done .* All consumers know\.$/));
 });
 
 test("a machine is drained and undrained, and an instance that an override keeps up is not passed over", async (context) => {
@@ -126,12 +126,12 @@ test("a machine is drained and undrained, and an instance that an override keeps
   await page.getByText("overridden by an operator").waitFor({ state: "detached" });
   await click("Drain the machine");
   await click("Drain");
-  await expectShown(page.getByText(/^Done after .* All consumers know\.$|not every client knows yet/));
+  await expectShown(page.getByText(/^Done .* All consumers know\.$|not every client knows yet/));
   expect(await statuses()).toEqual(["draining", "up", "draining"]);
   await click("Close");
   await click("Undrain the machine");
   await click("Undrain");
-  await expectShown(page.getByText(/^Done after/));
+  await expectShown(page.getByText(/^Done/));
   expect(await statuses()).toEqual(["up", "up", "up"]);
 });
 
@@ -186,7 +186,7 @@ test("a new version gets some of the calls, and the page says how many", async (
   await page.getByLabel("Percentage for version v2").fill("5");
   await expectAccessible(page);
   await page.getByRole("dialog").getByRole("button", { name: "Split the calls" }).click();
-  await expectShown(page.getByText(/^Done after/));
+  await expectShown(page.getByText(/^Done/));
   await page.getByRole("button", { name: "Close" }).click();
   await expectShown(versions.getByText("95% of the calls"));
   await expectAccessible(page);

@@ -36,7 +36,7 @@ test("when the whole fleet goes silent, the console marks the held instances and
   await page.getByRole("button", { name: "Release 3 held instances" }).click();
   await expectAccessible(page);
   await page.getByRole("button", { name: "Release", exact: true }).click();
-  await expectShown(page.getByText(/^Done after/));
+  await expectShown(page.getByText(/^Done/));
   expect((await cluster.request(member, "GET", "/v1/services/s0/instances")).body["instances"]).toEqual([]);
 
   await cluster.request(member, "POST", "/v1/holds/off");

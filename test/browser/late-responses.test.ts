@@ -16,7 +16,7 @@ test("a response that a newer one has overtaken changes nothing on the page", as
     });
   await register("a1");
   await page.goto(`${member.clientUrl}/#/history`);
-  await page.getByLabel("Which events").selectOption("All events");
+  await page.getByRole("button", { name: "Show all events" }).click();
   await expectShown(page.getByRole("link", { name: "web/a1" }));
   // Keeps the next response until `deliver` is called, which resolves when the page has drawn again.
   await page.evaluate(`{

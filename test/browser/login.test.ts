@@ -104,7 +104,7 @@ test("a person signs in at three members, drains an instance, and is named in it
 
   await page.getByRole("button", { name: /^a1/ }).click();
   await click(page, "Drain");
-  await expectShown(page.getByText(/^Done after/));
+  await expectShown(page.getByText(/^Done/));
   await click(page, "Close");
   await expectShown(page.getByRole("listitem").getByText("by ada@example.com (corp:ada) as shop"));
 

@@ -19,7 +19,7 @@ test("the console works below a path of a proxy, over http and with another host
   await page.goto(`${url}/#/services/default/web`);
   await page.getByRole("button", { name: /^a1/ }).click();
   await page.getByRole("button", { name: "Drain" }).click();
-  await expectShown(page.getByText(/^Done after/));
+  await expectShown(page.getByText(/^Done/));
   await page.goto(`${url}/`);
   await page.getByRole("link", { name: "Manual", exact: true }).click();
   await page.getByRole("article").getByRole("link", { name: "Operations" }).click();

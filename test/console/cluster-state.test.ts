@@ -30,7 +30,7 @@ test("a healthy cluster says what it can lose, and what happens when one member 
   const [leader, follower] = healthy.members;
   if (leader === undefined || follower === undefined) throw new Error("there are three members");
   expect(ifStopped(leader, healthy)).toBe(
-    "Another member leads first. Writes go on; until it is back, one more failure stops them.",
+    "Another member becomes leader. Writes go on; until it is back, one more failure stops them.",
   );
   expect(ifStopped(follower, healthy)).toBe("Writes go on; until it is back, one more failure stops them.");
 });

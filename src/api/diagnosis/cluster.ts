@@ -498,6 +498,6 @@ export function ifStopped({ id, voter }: ClusterMember, { members, quorum, leade
   if (!voter) return "Nothing changes: it does not vote.";
   const others = members.filter((one) => one.voter && one.id !== id && confirmsWrites(one, undefined)).length;
   if (others < quorum) return "Writes stop until it is back.";
-  const handover = id === leader ? "Another member leads first. " : "";
+  const handover = id === leader ? "Another member becomes leader. " : "";
   return `${handover}Writes go on${others === quorum ? "; until it is back, one more failure stops them" : ""}.`;
 }

@@ -90,14 +90,15 @@ export function problemsOfService(service: ServiceJson, nowMs: number): readonly
     );
   }
   if (health === "failing" || health === "degraded") {
+    const failing = failingOf(instances);
     const seeWhy = `See why: ${rollcall} explain ${written}${flag}`;
     const words = isCalled(service)
       ? {
-          problem: `${title} has ${counted(failingOf(instances), "failing instance")}, and ${up} of ${total} up.`,
+          problem: `${title}: ${failing} of its ${total} instances ${failing === 1 ? "is" : "are"} failing, and ${up} ${up === 1 ? "is" : "are"} up.`,
           advice: seeWhy,
         }
       : {
-          problem: `Checks fail on ${counted(failingOf(instances), "Consul node")}.`,
+          problem: `Checks fail on ${counted(failing, "Consul node")}.`,
           advice: `A machine that is gone is removed after 72 hours, or at once by Consul's catalog/deregister. ${seeWhy}`,
         };
     problems.push(verdict(`service_${health}`, { ...place, ...words }));

@@ -43,7 +43,18 @@ export function HistoryPage({ app }: { readonly app: App }) {
           ))}
         </select>
       </div>
-      {known !== null && found.length === 0 && <p class="more quiet">No such events are known.</p>}
+      {known !== null && found.length === 0 && (
+        <p class="more quiet">
+          {choice === "Removals" && route.search === ""
+            ? "No instance was removed."
+            : "No such events are known."}{" "}
+          {choice === "Removals" && (
+            <button class="link" onClick={() => setChoice("All events")}>
+              Show all events
+            </button>
+          )}
+        </p>
+      )}
       {[...Map.groupBy(found, dayOf)].map(([day, events]) => (
         <section key={day} class="history" aria-label={day}>
           <h2>{day}</h2>

@@ -58,9 +58,13 @@ export function ServicePage({ app }: { readonly app: App }) {
       </p>
       {service !== undefined && (
         <Problems
-          problems={service.problems.filter(
-            (one) => holdBehind(one, service.facts, app.live.cluster, Date.now()) === undefined,
-          )}
+          problems={service.problems
+            .filter((one) => holdBehind(one, service.facts, app.live.cluster, Date.now()) === undefined)
+            .map((one) =>
+              one.advice.startsWith("See why:")
+                ? { ...one, advice: "The reasons are listed under Instances." }
+                : one,
+            )}
         />
       )}
       <Release app={app} instances={instances} />

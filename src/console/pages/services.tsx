@@ -42,7 +42,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
             {elsewhere}
           </section>
         )}
-        <FirstSteps namespace={namespace} />
+        {(elsewhere === false || others.names.length === 0) && <FirstSteps namespace={namespace} />}
       </>
     );
   const left = new Set(
