@@ -22,5 +22,7 @@ export default defineConfig(({ mode }) => ({
     // In kB. The manual is above the default of 500, and is loaded on demand.
     chunkSizeWarningLimit: 1_000,
     target: "es2022",
+    // On a busy machine, the first command of the README would print this warning.
+    rolldownOptions: { checks: { bundlerTimings: false } },
   },
 }));
