@@ -47,7 +47,7 @@ test("services and instances are a line each, below their headings", async () =>
   );
   expect((await rollcall("services", "--no-headings", "-s", url)).printed).toBe(service);
   expect((await rollcall("instances", "web", "-s", url)).printed).toBe(
-    "INSTANCE\tADDRESS\tSTATUS\tWEIGHT\tVERSION\tZONE\tPROTOCOL\tTAGS\tREMARK\na1\t10.0.0.1:80\tup\t1\t\t\tnative\teu,blue\t\n",
+    "INSTANCE\tADDRESS\tSTATUS\tWEIGHT\tVERSION\tZONE\tTAGS\tREMARK\tPROTOCOL\na1\t10.0.0.1:80\tup\t1\t\t\teu,blue\t\tnative\n",
   );
 });
 
@@ -662,7 +662,7 @@ test("split refuses versions that nobody has, and shares that do not add up", as
   ]);
   expect(await refused("2.14.0=95", "3=50")).toEqual([2, expect.stringContaining("145% together")]);
   expect(await refused("2.14.0")).toEqual([2, expect.stringContaining("such as v2=5")]);
-  expect((await refused("3=0", "--create"))[0]).toBe(0);
+  expect(await refused("3=0", "--create")).toEqual([0, ""]);
   await rollcall("register", "pay", "a2", ...address, "--release", "two\nlines", "-s", url);
   expect(await refused("unknown=5")).toEqual([3, expect.stringContaining("two\\nlines")]);
 });

@@ -77,7 +77,7 @@ test.each([
 test("instances lists one version with its zone and protocol, and drain names the versions that exist", async () => {
   const url = await twoHosts();
   const { printed } = await rollcall("instances", "web", "--version", "us-1", "-s", url);
-  expect(printed).toMatch(/a2\s+10\.0\.0\.2:80\s+up\s+1\s+us-1\s+us\s+native\s/);
+  expect(printed).toMatch(/a2\s+10\.0\.0\.2:80\s+up\s+1\s+us-1\s+us\s+.*native\s/);
   expect(printed).not.toContain("a1");
   const { noted } = await rollcall("drain", "web", "--version", "v9", "--yes", "-s", url);
   expect(noted).toContain("There is no instance of version v9 to be drained. There are: eu-1, us-1.");

@@ -157,7 +157,6 @@ const columns: readonly Column<InstanceJson>[] = [
   { title: "WEIGHT", of: ({ weight }) => weight },
   { title: "VERSION", of: ({ version }) => version },
   { title: "ZONE", of: ({ zone }) => zone },
-  { title: "PROTOCOL", of: ({ protocol = "native" }) => protocol },
   { title: "TAGS", of: ({ tags }) => tags.join(",") },
   {
     title: "REMARK",
@@ -190,6 +189,8 @@ const columns: readonly Column<InstanceJson>[] = [
     isWide: true,
   },
   { title: "REVISION", of: ({ revision }) => revision, isWide: true },
+  // Last, because scripts count the columns.
+  { title: "PROTOCOL", of: ({ protocol = "native" }) => protocol },
 ];
 
 const columnsOfAll: readonly Column<Target>[] = [
