@@ -106,6 +106,7 @@ test("a person signs in at three members, drains an instance, and is named in it
   await click(page, "Drain");
   await expectShown(page.getByText(/^Done/));
   await click(page, "Close");
+  await page.getByRole("navigation", { name: "This service" }).getByRole("link", { name: "History" }).click();
   await expectShown(page.getByRole("listitem").getByText("by ada@example.com (corp:ada) as shop"));
 
   await page.getByRole("link", { name: "Audit" }).click();
