@@ -177,6 +177,12 @@ test("a caller can name neither its address nor its node", async () => {
   expect(first.requests[0]!.headers["x-rollcall-node"]).toBe("web%201");
 });
 
+test("the members learn that a tool only looks", async () => {
+  const { first, ask } = await start();
+  await ask("GET", "/v1/health/service/web", { "Rollcall-Observer": "true" });
+  expect(first.requests[0]!.headers["rollcall-observer"]).toBe("true");
+});
+
 test("other machines are admitted only from the given networks", () => {
   const callers = new Callers(["198.51.100.0/24"]);
   expect(["127.0.0.9", "198.51.100.7", "203.0.113.7", ""].map((ip) => callers.admits(ip))).toEqual([

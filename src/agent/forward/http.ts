@@ -52,6 +52,7 @@ const passedHeaders = new Set([
   "accept-encoding",
   "content-encoding",
   "content-type",
+  "rollcall-observer",
   "user-agent",
   "x-consul-namespace",
   "x-consul-partition",
