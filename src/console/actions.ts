@@ -187,7 +187,7 @@ export function splitActions(
   const split: Action = {
     title: "Split the calls",
     meaning:
-      "Each version gets its percentage of the calls. The remainder of 100% goes to the versions that you leave empty. While a version has no instance that is up, its share goes to the others.",
+      "Each percentage is a target, which a version gets from the consumers that follow the split. The remainder of 100% goes to the versions that you leave empty. While a version has no instance that is up, its share goes to the others.",
     fields: ["shares"],
     right: "operate",
     calls: ({ shares }) => [{ method: "PUT", path, body: { trafficSplit: givenShares(shares) } }],

@@ -1,24 +1,23 @@
-/** The clients that discover a service. */
+/** The clients that discover a service, and those among them that may not follow a traffic split. */
 
-import { useEffect, useState } from "preact/hooks";
 import type { ClientList } from "../api/types.ts";
 import { gapsIn } from "../api/diagnosis/clients.ts";
+import { doubtsInWords, type VersionShare } from "../api/diagnosis/split.ts";
 import { ClientTable } from "./client-table.tsx";
-import { useResponse } from "./use-response.ts";
+import { useAsked } from "./use-response.ts";
 
 /** Reads change no revision, and each request goes to every member. */
 const askEveryMs = 10_000;
 const shownMax = 50;
 
+function useConsumers(path: string | null) {
+  return useAsked<ClientList>(path, Math.floor(Date.now() / askEveryMs));
+}
+
 /** `path` is the service's path. */
 export function Consumers({ path }: { readonly path: string }) {
-  const [turn, setTurn] = useState(0);
-  useEffect(() => {
-    const timer = setInterval(() => setTurn((before) => before + 1), askEveryMs);
-    return () => clearInterval(timer);
-  }, []);
-  const list = useResponse<ClientList>(`${path}/consumers?limit=${shownMax}`, turn);
-  if (list === null) return null;
+  const { response: list, error } = useConsumers(`${path}/consumers?limit=${shownMax}`);
+  if (list === null) return <p class="quiet">{error?.message ?? "Loading the consumers …"}</p>;
   return (
     <section class="consumers" aria-label="Consumers">
       {list.total === 0 ? (
@@ -33,4 +32,10 @@ export function Consumers({ path }: { readonly path: string }) {
       ))}
     </section>
   );
+}
+
+/** `doubtsInWords` for a service, as `rollcall split` prints them. Empty until the member responds, and while `path` is null. */
+export function useDoubts(path: string | null, shares: readonly VersionShare[]): readonly string[] {
+  const { response, error } = useConsumers(path && `${path}/consumers`);
+  return (response ?? error) === null ? [] : doubtsInWords(response, shares);
 }

@@ -43,6 +43,7 @@ export function InstanceList(props: {
           <span>Instance</span>
           <span>Version</span>
           <span>Zone</span>
+          <span>Protocol</span>
           <span>Weight</span>
           {of === "service" && <span>Lease</span>}
         </div>
@@ -88,7 +89,7 @@ function Row(props: {
   readonly onOpen: () => void;
 }) {
   const { instance, leases, onOpen } = props;
-  const { id, service, port, status, weight, version, zone, tags } = instance;
+  const { id, service, port, status, weight, version, zone, protocol = "native", tags } = instance;
   const { sign, word } = stateOfInstance(instance);
   const noCalls = status === "up" && weight === 0 ? "gets no calls: its weight is 0" : "";
   const why = [remarkOn(instance), noCalls].filter(Boolean).join("; ");
@@ -104,6 +105,7 @@ function Row(props: {
       </span>
       <span class="version">{version}</span>
       <span class="zone">{zone}</span>
+      <span class="protocol">{protocol}</span>
       <span class="weight">{weight}</span>
       {leases !== null && <Lease instance={instance} leftMs={leases.leftMs(id)} />}
     </button>
@@ -141,7 +143,7 @@ function Facts({
   const single = useResponse<Json<"singleInstance">>(instancePath(listed), listed.revision);
   const instance = single !== null && single.instance.revision >= listed.revision ? single.instance : listed;
   const { namespace, service, host, status, version, zone, weight, tags, metadata } = instance;
-  const { registeredAt, ttlMs, heartbeats, checks = [] } = instance;
+  const { protocol = "native", registeredAt, ttlMs, heartbeats, checks = [] } = instance;
   const { sign, word } = stateOfInstance(instance);
   // The checks have lines of their own.
   const remark = remarkOn({
@@ -161,6 +163,7 @@ function Facts({
     ),
     Version: version,
     Zone: zone,
+    Protocol: protocol,
     Weight: weight,
     Registered: `${timeInWords(Math.max(0, Date.now() - Date.parse(registeredAt)))} ago, ${lease}`,
     Tags: tags.length === 0 ? null : tags.join(", "),

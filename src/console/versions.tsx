@@ -1,11 +1,13 @@
-/** The versions of a service: their health and their share of the calls, and the dialogs that drain one or split the calls. */
+/** The versions of a service: their health and their target share of the calls, and the dialogs that drain one or split the calls. */
 
 import { useState } from "preact/hooks";
 import { percentInWords, problemsOfSplit, sharesOf, type VersionShare } from "../api/diagnosis/split.ts";
 import type { InstanceJson } from "../api/types.ts";
+import { servicePath } from "../client/paths.ts";
 import { ActionDialog } from "./action-dialog.tsx";
 import { splitActions, versionActions, type Action } from "./actions.ts";
 import type { App } from "./app.ts";
+import { useDoubts } from "./consumers.tsx";
 import { Mark, stateOfGroup } from "./marks.tsx";
 import { compareNames } from "./order.ts";
 import { Problems } from "./problems.tsx";
@@ -27,13 +29,15 @@ interface Drain {
 export function Versions({ app, service }: Props) {
   const [isSplitting, setSplitting] = useState(false);
   const [drain, setDrain] = useState<Drain | null>(null);
-  const { name, trafficSplit: split } = service;
-  if (split === null) return null;
+  const { namespace, name, trafficSplit: split } = service;
   const instances = [...service.instances.values()];
-  const versions = sharesOf(split, instances).toSorted((left, right) =>
+  const versions = sharesOf(split ?? {}, instances).toSorted((left, right) =>
     compareNames(left.version ?? "", right.version ?? ""),
   );
-  if (drain === null && versions.every(({ version }) => version === null)) return null;
+  const hasVersions = versions.some(({ version }) => version !== null);
+  // Asked before the dialog opens, so that a late response does not move its fields.
+  const doubts = useDoubts(hasVersions ? servicePath(namespace, name) : null, versions);
+  if (split === null || (drain === null && !hasVersions)) return null;
   const hasSplit = Object.keys(split).length > 0;
   const named = versions.flatMap(({ version, percent }) => (version === null ? [] : [[version, percent]]));
   return (
@@ -45,6 +49,7 @@ export function Versions({ app, service }: Props) {
           <Row key={share.version} app={app} service={service} share={share} onDrain={setDrain} />
         ))}
       </ul>
+      {hasSplit && <Doubts doubts={doubts} />}
       {app.may("operate") && <button onClick={() => setSplitting(true)}>Split the calls</button>}
       {isSplitting && (
         <ActionDialog
@@ -57,6 +62,7 @@ export function Versions({ app, service }: Props) {
           <p class="state quiet">
             {hasSplit ? "The calls are split by version." : "The calls go to all instances, by their weight."}
           </p>
+          <Doubts doubts={doubts} />
         </ActionDialog>
       )}
       {drain !== null && (
@@ -80,6 +86,23 @@ export function Versions({ app, service }: Props) {
   );
 }
 
+function Doubts({ doubts }: { readonly doubts: readonly string[] }) {
+  if (doubts.length === 0) return null;
+  return (
+    <div class="problem doubts">
+      <Mark sign="suspect" />
+      <div>
+        <p>A traffic split may miss its target.</p>
+        {doubts.map((doubt) => (
+          <p key={doubt} class="quiet">
+            {doubt}
+          </p>
+        ))}
+      </div>
+    </div>
+  );
+}
+
 function Row(props: Props & { readonly share: VersionShare; readonly onDrain: (drain: Drain) => void }) {
   const { app, service, share, onDrain } = props;
   const { namespace, name } = service;
@@ -89,6 +112,7 @@ function Row(props: Props & { readonly share: VersionShare; readonly onDrain: (d
     [...(app.live.registry.services.get(name)?.instances.values() ?? [])].filter(
       (one) => (one.version ?? null) === version,
     );
+  const target = percentInWords(callsPercent);
   const counts = count(present());
   const { sign, word } =
     counts.total === 0 ? ({ sign: "empty", word: "no instances" } as const) : stateOfGroup(counts);
@@ -103,8 +127,8 @@ function Row(props: Props & { readonly share: VersionShare; readonly onDrain: (d
       <Bar counts={counts} />
       <span>{[word, remarksOn(counts)].filter(Boolean).join(", ")}</span>
       <span class="quiet">
-        {percentInWords(callsPercent)} of the calls
-        {percent !== null && percent !== callsPercent && <>, set to {percent}%</>}
+        target: {target} of calls
+        {percent !== null && percentInWords(percent) !== target && <>, set to {percent}%</>}
       </span>
       <span class="actions">
         {version !== null &&

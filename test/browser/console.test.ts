@@ -171,6 +171,18 @@ test("ids are sorted as people count", async (context) => {
   expect(rows.map((text) => text.split(/\s/)[0])).toEqual(["n-1", "n-9", "n-10"]);
 });
 
+test("an instance shows through which protocol it came", async (context) => {
+  const { page, follower } = await openConsole(context, "#/services/default/mixed");
+  await register(follower, "mixed/instances/own");
+  const instance = { instanceId: "spring", app: "MIXED", hostName: "127.0.0.1", ipAddr: "127.0.0.1" };
+  await getCluster().request(follower, "POST", "/eureka/apps/MIXED", {
+    instance: { ...instance, status: "UP", port: { $: 80, "@enabled": "true" } },
+  });
+  await expectShown(page.getByRole("button", { name: /^own .* native / }));
+  await page.getByRole("button", { name: /^spring .* eureka / }).click();
+  await expectShown(page.getByRole("dialog").getByText("Protocoleureka"));
+});
+
 test("a character that changes the writing direction is shown, and does not reverse its row", async (context) => {
   const { page, follower } = await openConsole(context, "#/services/default/odd");
   await register(follower, "odd/instances/a1", { version: "v\u202e1" });
@@ -181,14 +193,14 @@ test("a new version gets some of the calls, and the page says how many", async (
   const { page, follower } = await openConsole(context, "#/services/default/orders");
   for (const version of ["v1", "v2"]) await register(follower, `orders/instances/${version}`, { version });
   const versions = page.getByRole("region", { name: "Versions" });
-  await expectShown(versions.getByText("50% of the calls").first());
+  await expectShown(versions.getByText("target: 50% of calls").first());
   await versions.getByRole("button", { name: "Split the calls" }).click();
   await page.getByLabel("Percentage for version v2").fill("5");
   await expectAccessible(page);
   await page.getByRole("dialog").getByRole("button", { name: "Split the calls" }).click();
   await expectShown(page.getByText(/^Done/));
   await page.getByRole("button", { name: "Close" }).click();
-  await expectShown(versions.getByText("95% of the calls"));
+  await expectShown(versions.getByText("target: 95% of calls"));
   await expectAccessible(page);
   await page.goto(follower.clientUrl);
   await expectShown(page.getByRole("link", { name: /^orders split v2: 5%/ }));

@@ -36,6 +36,7 @@ test(
     await expectAccessible(page);
     await page.getByRole("link", { name: "orders (namespace prod)" }).click();
     await expectShown(page.getByRole("button", { name: /^orders-3 down .* 2\.1 / }));
+    await expectShown(page.getByText("The reasons are listed under Instances."));
     const versions = page.getByRole("region", { name: "Versions" });
     await checkLayout(page, "failing-version", "4 of 12 up, 8 down");
     await versions.getByRole("link", { name: "2.1", exact: true }).click();

@@ -51,7 +51,7 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
   await visit("long-service-found", { search: "Shipment" }, longService);
   await visit("long-service", { page: "service", service: longService, item: ["history"] }, "registered");
   await visit("consumers", { page: "service", service: "payment-gateway", item: ["consumers"] }, "Last read");
-  await visit("service", { page: "service", service: "payment-gateway" }, "of the calls");
+  await visit("service", { page: "service", service: "payment-gateway" }, "target:");
   await open("version-drain", /^Drain version/, "Clients send no new requests");
   await open("instance", /^payment-gateway-.* down/, "management.port");
   await open("split", "Split the calls", "Percentage for version");

@@ -1,6 +1,8 @@
 /** One service: its versions, and below them its instances, its consumers or its history. */
 
 import { holdBehind } from "../../api/diagnosis/holds.ts";
+import { isCalled } from "../../api/diagnosis/service.ts";
+import type { Code } from "../../api/diagnosis/verdict.ts";
 import { useState } from "preact/hooks";
 import type { Json, HistoryEventJson, InstanceJson } from "../../api/types.ts";
 import { counted } from "../../base/lib/in-words.ts";
@@ -21,6 +23,9 @@ import { Search } from "./search.tsx";
 
 /** By their part of the address. */
 const tabs = { "": "Instances", consumers: "Consumers", history: "History" } as const;
+
+/** Their advice is `rollcall explain`, which prints what this page lists. For Consul's nodes the advice says more. */
+const explainedHere: readonly Code[] = ["service_not_up", "service_failing", "service_degraded"];
 
 export function ServicePage({ app }: { readonly app: App }) {
   const { namespace, service: name, item, search } = app.route;
@@ -61,7 +66,7 @@ export function ServicePage({ app }: { readonly app: App }) {
           problems={service.problems
             .filter((one) => holdBehind(one, service.facts, app.live.cluster, Date.now()) === undefined)
             .map((one) =>
-              one.advice.startsWith("See why:")
+              explainedHere.includes(one.code) && isCalled(service.facts)
                 ? { ...one, advice: "The reasons are listed under Instances." }
                 : one,
             )}
