@@ -73,6 +73,17 @@ export class Live {
     return this.access?.grants.some((grant) => grant.right === right && grant.on === kind) === true;
   }
 
+  /** Whether the token may read some service of the namespace. */
+  mayReadIn(namespace: string): boolean {
+    return this.readableNamespaces.some((one) => one === null || one === namespace);
+  }
+
+  /** The namespace of each grant to read services. Null stands for all. */
+  get readableNamespaces(): readonly (string | null)[] {
+    const grants = this.access?.grants.filter(({ right, on }) => right === "read" && on === "services");
+    return grants?.map(({ namespace }) => namespace) ?? [];
+  }
+
   get #isOver(): boolean {
     return this.#end.signal.aborted;
   }
@@ -83,7 +94,7 @@ export class Live {
       await becomesVisible();
       try {
         this.access ??= await whoAmI();
-        if (!this.may("read", "services")) return this.#onChange();
+        if (!this.mayReadIn(this.namespace)) return this.#onChange();
         await this.#readStream(() => (waitMs = reconnectMs.first));
       } catch (error) {
         this.#failed(error);

@@ -21,6 +21,7 @@ import { HistoryPage } from "./pages/history.tsx";
 import { MachinePage } from "./pages/machine.tsx";
 import { MachinesPage } from "./pages/machines.tsx";
 import { ManualPage } from "./pages/manual.tsx";
+import { NamespaceChoice } from "./pages/namespace-choice.tsx";
 import { ServicePage } from "./pages/service.tsx";
 import { ServicesPage } from "./pages/services.tsx";
 import { TokensPage } from "./pages/tokens.tsx";
@@ -113,13 +114,24 @@ export function Shell({ app }: { readonly app: App }) {
   );
 }
 
-/** A token may reach only one namespace. */
+const pagesOfServices: readonly Route["page"][] = ["services", "service", "machines", "history"];
+
+/** A token may reach only one namespace, or only some that do not include `default`, where the console opens. */
 function leaveForeignNamespace({ route, live }: App): void {
   const only = live.access?.namespace ?? null;
   if (only !== null && only !== live.namespace && !isOfCluster(route.page))
     location.replace(
       writeRoute({ page: route.page === "service" ? "services" : route.page, namespace: only }),
     );
+  else if (
+    route.namespace === "default" &&
+    route.page !== "service" &&
+    pagesOfServices.includes(route.page)
+  ) {
+    const [first] = live.readableNamespaces;
+    if (first != null && !live.mayReadIn("default"))
+      location.replace(writeRoute({ ...route, namespace: first }));
+  }
 }
 
 function Page({ app }: { readonly app: App }) {
@@ -128,15 +140,16 @@ function Page({ app }: { readonly app: App }) {
   if (app.isLoggingIn || live.trouble?.error.code === "unauthenticated") return <LoginPage app={app} />;
   if (live.trouble !== null && !live.registry.isLoaded)
     return <p class="quiet">This page loads as soon as the member is ready.</p>;
-  if (
-    live.access !== null &&
-    !app.may("read") &&
-    ["services", "service", "machines", "history"].includes(route.page)
-  )
+  if (live.access !== null && !live.mayReadIn(route.namespace) && pagesOfServices.includes(route.page))
     return live.access.name === anonymousName ? (
       <LoginPage app={app} />
     ) : (
-      <h1>The token {live.access.name} may not read services</h1>
+      <>
+        {app.may("read") && <NamespaceChoice app={app} />}
+        <h1>
+          The token {live.access.name} may not read services{app.may("read") && ` in ${route.namespace}`}
+        </h1>
+      </>
     );
   switch (route.page) {
     case "services":

@@ -20,6 +20,7 @@ const tokens = [
   { name: "team", grants: { write: ["services:w", "keys:team/"] } },
   { name: "reads-all", grants: { read: ["services"], write: ["services:w"] } },
   { name: "two-places", grants: { read: ["services:w", "prod/services:shop"] } },
+  { name: "no-default", grants: { read: ["prod/services", "staging/services"] } },
   { name: "only-keys", grants: { read: ["keys"] } },
 ].map((token) => ({ ...token, sha256: hash("sha256", token.name) }));
 
@@ -171,6 +172,26 @@ test("a team's search finds its services in another namespace, and no others", a
   const elsewhere = page.getByRole("region", { name: "In other namespaces" });
   await expectShown(elsewhere.getByText("1 service.", { exact: true }));
   await expectShown(elsewhere.getByRole("link", { name: "shop (namespace prod)" }));
+});
+
+test("a token for other namespaces than default opens one of them, and keeps the search", async (context) => {
+  const { page, url, statusOf } = await setUp(context);
+  const instance = { host: "10.0.0.1", port: 80, ttlMs: 600_000 };
+  for (const namespace of ["default", "prod", "staging", "secret"])
+    await statusOf("admin", "PUT", `/v1/namespaces/${namespace}/services/shop/instances/a1`, instance);
+  await page.goto(`${url}/#/?q=10.0.0.1`);
+  await logIn(page, "no-default");
+  await expectShown(page.getByRole("heading", { name: "The service is healthy in prod" }));
+  await expectShown(page.getByRole("link", { name: "shop (namespace staging)" }));
+  const choice = page.getByRole("combobox", { name: "Namespace" });
+  await expect.poll(() => choice.getByRole("option").allTextContents()).toEqual(["prod", "staging"]);
+
+  await page.goto(`${url}/#/services/secret/shop`);
+  await expectShown(
+    page.getByRole("heading", { name: "The token no-default may not read services in secret" }),
+  );
+  await choice.selectOption("staging");
+  await expectShown(page.getByRole("heading", { name: "The service is healthy in staging" }));
 });
 
 test("with anonymous grants a visitor reads, logs in for more, and sees who comes without a token", async (context) => {

@@ -12,7 +12,8 @@ export function NamespaceChoice({ app }: { readonly app: App }) {
   const { page, namespace, item } = app.route;
   const response = useResponse<Json<"namespaces">>("/v1/namespaces", Math.floor(Date.now() / askEveryMs));
   const listed = response?.namespaces.map(({ name }) => name).filter((name) => !isReserved(name)) ?? [];
-  const names = [...new Set(["default", namespace, ...listed])];
+  const offersDefault = page === "configurations" || app.live.mayReadIn("default");
+  const names = [...new Set([...(offersDefault ? ["default"] : []), namespace, ...listed])];
   if (names.length === 1) return null;
   return (
     <label class="namespace">
@@ -20,9 +21,9 @@ export function NamespaceChoice({ app }: { readonly app: App }) {
       <select
         onChange={({ currentTarget }) =>
           (location.hash = writeRoute({
-            page,
+            page: page === "service" ? "services" : page,
             namespace: currentTarget.value,
-            item: page === "machines" ? item : [],
+            item: page === "machines" || page === "history" ? item : [],
           }))
         }
       >
