@@ -9,6 +9,7 @@
  *   #/services/team-a/pay/consumers, …/history
  *   #/machines/team-a/HOST   its instances on one machine
  *   #/history/team-a         the history of all its services
+ *   #/history/team-a/removals
  *   #/configurations/team-a  its configurations
  *   #/configurations/team-a/GROUP/DATA-ID
  *   #/keys/etcd?q=shop/      a folder of keys

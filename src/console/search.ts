@@ -3,9 +3,10 @@
  * `owner=payments` for metadata. A condition matches the beginning of a value, but `version:"2.1"` only the whole.
  */
 
+import { hostAndPort } from "../base/lib/host-and-port.ts";
 import { shownMetadata } from "../base/lib/reserved.ts";
 import type { InstanceJson } from "../api/types.ts";
-import type { Departure, Service } from "./registry.ts";
+import type { Service } from "./registry.ts";
 
 export interface Query {
   readonly text: string;
@@ -18,12 +19,16 @@ export interface Query {
 export function parseQuery(text: string): Query {
   const words: string[] = [];
   const conditions: Query["conditions"][number][] = [];
-  for (const part of text.toLowerCase().match(/version:".*?"(?!\S)|\S+/g) ?? []) {
+  for (const part of partsOf(text.toLowerCase())) {
     const condition = conditionIn(part);
     if (condition !== null) conditions.push(condition);
     else words.push(part);
   }
   return { text, words, conditions };
+}
+
+function partsOf(text: string): readonly string[] {
+  return text.match(/version:".*?"(?!\S)|\S+/gi) ?? [];
 }
 
 function conditionIn(part: string): Query["conditions"][number] | null {
@@ -65,8 +70,16 @@ export function findsName({ words, conditions }: Query, name: string): boolean {
   return conditions.length === 0 && words.every((word) => name.toLowerCase().includes(word));
 }
 
+/** The search without the words that the service's name matches. The service's instances need not have those. */
+export function withoutName({ text, words }: Query, name: string): string {
+  const inName = words.filter((word) => name.toLowerCase().includes(word));
+  return partsOf(text)
+    .filter((part) => !inName.includes(part.toLowerCase()))
+    .join(" ");
+}
+
 /** Only the id of an instance that has left is known. */
-export function findsDeparture({ words, conditions }: Query, { id }: Departure): boolean {
+export function findsId({ words, conditions }: Query, id: string): boolean {
   return (
     conditions.length === 0 && words.length > 0 && words.every((word) => id.toLowerCase().includes(word))
   );
@@ -86,9 +99,9 @@ const texts = new WeakMap<InstanceJson, string>();
 function textOf(instance: InstanceJson): string {
   const known = texts.get(instance);
   if (known !== undefined) return known;
-  const { id, host, port, version, zone, tags, metadata } = instance;
+  const { id, version, zone, tags, metadata } = instance;
   const pairs = shownMetadata(metadata).map(([key, value]) => `${key}=${value}`);
-  const text = [id, `${host}:${port}`, version, zone, ...tags, ...pairs].join("\n").toLowerCase();
+  const text = [id, hostAndPort(instance), version, zone, ...tags, ...pairs].join("\n").toLowerCase();
   texts.set(instance, text);
   return text;
 }

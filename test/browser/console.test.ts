@@ -57,6 +57,9 @@ test("who watches sees an instance die, and finds out why nobody calls it", asyn
   await expectShown(
     page.getByRole("listitem").filter({ hasText: /pay\/a7 expired, not renewed for 1000 ms/ }),
   );
+  await expectShown(page.getByRole("heading", { name: "Removals" }));
+  await page.getByRole("link", { name: "History" }).click();
+  await expectShown(page.getByRole("listitem").filter({ hasText: /pay\/a7 registered/ }));
   await expectAccessible(page);
 });
 

@@ -39,6 +39,13 @@ test(
     await expectShown(page.getByText("The reasons are listed under Instances."));
     const versions = page.getByRole("region", { name: "Versions" });
     await checkLayout(page, "failing-version", "4 of 12 up, 8 down");
+    await page
+      .getByRole("navigation", { name: "This service" })
+      .getByRole("link", { name: "History" })
+      .click();
+    const events = page.getByRole("region", { name: "History" }).getByRole("listitem");
+    await expectShown(events.filter({ hasText: "orders-3 went down" }));
+    expect(await events.filter({ hasNotText: "orders-3 " }).count()).toBe(0);
     await versions.getByRole("link", { name: "2.1", exact: true }).click();
     await expectShown(page.getByRole("list", { name: /^12 instances of orders/ }));
     await expectAccessible(page);

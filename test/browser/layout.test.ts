@@ -58,7 +58,7 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
   await visit("machines", { page: "machines" }, /\d+ machines/);
   await visit("machine", { page: "machines", item: [longMachine] }, longService);
   await open("machine-drain", "Drain the machine", "will have no instance that is up");
-  await visit("history", { page: "history" }, "not renewed");
+  await visit("history", { page: "history", item: ["removals"] }, "not renewed");
   await page.getByLabel("Which events").selectOption("All events");
   await checkLayout(page, "history-all", "registered");
   await visit("keys", { page: "keys", item: ["consul"], search: "config/" }, "ads-api/");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { InstanceJson } from "../../src/api/types.ts";
 import { WatchedRegistry } from "../../src/console/registry.ts";
-import { findsInstance, findsService, parseQuery } from "../../src/console/search.ts";
+import { findsInstance, findsService, parseQuery, withoutName } from "../../src/console/search.ts";
 import { instance } from "./instances.ts";
 
 const registry = new WatchedRegistry("default");
@@ -55,4 +55,16 @@ test.each([
   expect(
     versions.filter((version) => findsInstance(parseQuery(text), instance("web", "a1", { version }))),
   ).toEqual(found);
+});
+
+test.each([
+  ["PAY", ""],
+  ["pay US-1", "US-1"],
+  ['version:"2.1 pay beta" pay', 'version:"2.1 pay beta"'],
+])("the search %j goes on as %j on the page of the service pay", (text, rest) => {
+  expect(withoutName(parseQuery(text), "pay")).toBe(rest);
+});
+
+test.each(["[fd00::7]:80", "fd00::7"])("%s finds an instance at that IPv6 address", (text) => {
+  expect(findsInstance(parseQuery(text), instance("web", "a1", { host: "fd00::7", port: 80 }))).toBe(true);
 });

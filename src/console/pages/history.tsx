@@ -11,15 +11,17 @@ import { useResponse } from "../use-response.ts";
 import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
 
+/** By their part of the address. */
 const choices = {
-  Removals: "&type=expired&type=deregistered",
-  "All events": "",
+  "": { title: "All events", filter: "" },
+  removals: { title: "Removals", filter: "&type=expired&type=deregistered" },
 } as const;
 
 export function HistoryPage({ app }: { readonly app: App }) {
   const { live, route } = app;
-  const [choice, setChoice] = useState<keyof typeof choices>("Removals");
-  const path = `/v1/history?${live.place}${choices[choice]}&limit=200`;
+  const choice = route.item[0] === "removals" ? "removals" : "";
+  const choose = (part: string): void => app.replaceRoute({ item: part === "" ? [] : [part] });
+  const path = `/v1/history?${live.place}${choices[choice].filter}&limit=200`;
   const { known, showOlder } = useHistory(path, live.registry.revision);
   const words = route.search.toLowerCase().split(/\s+/);
   const found = (known?.events ?? []).filter(({ service, id = "", reason = "", by = "" }) => {
@@ -29,27 +31,24 @@ export function HistoryPage({ app }: { readonly app: App }) {
   return (
     <>
       <NamespaceChoice app={app} />
-      <h1>{choice}</h1>
+      <h1>{choices[choice].title}</h1>
       <div class="choose">
         <Search app={app} label="Search the history" placeholder="Search" />
-        <select
-          aria-label="Which events"
-          onChange={({ currentTarget }) => setChoice(currentTarget.value as keyof typeof choices)}
-        >
-          {Object.keys(choices).map((one) => (
-            <option key={one} selected={one === choice}>
-              {one}
+        <select aria-label="Which events" onChange={({ currentTarget }) => choose(currentTarget.value)}>
+          {Object.entries(choices).map(([part, { title }]) => (
+            <option key={part} value={part} selected={part === choice}>
+              {title}
             </option>
           ))}
         </select>
       </div>
       {known !== null && found.length === 0 && (
         <p class="more quiet">
-          {choice === "Removals" && route.search === ""
+          {choice === "removals" && route.search === ""
             ? "No instance was removed."
             : "No such events are known."}{" "}
-          {choice === "Removals" && (
-            <button class="link" onClick={() => setChoice("All events")}>
+          {choice === "removals" && (
+            <button class="link" onClick={() => choose("")}>
               Show all events
             </button>
           )}

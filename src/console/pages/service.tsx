@@ -16,7 +16,7 @@ import { InstanceList } from "../instance-list.tsx";
 import { Mark, stateOfService } from "../marks.tsx";
 import { Problems } from "../problems.tsx";
 import { writeRoute } from "../route.ts";
-import { findsInstance, parseQuery } from "../search.ts";
+import { findsId, findsInstance, parseQuery } from "../search.ts";
 import { useAsked } from "../use-response.ts";
 import { Versions } from "../versions.tsx";
 import { Search } from "./search.tsx";
@@ -46,8 +46,10 @@ export function ServicePage({ app }: { readonly app: App }) {
   const query = parseQuery(search);
   const instances = [...(service?.instances.values() ?? [])];
   const found = instances.filter((one) => findsInstance(query, one));
-  const events = (history?.events ?? []).filter(({ id = "" }) =>
-    query.words.every((word) => id.toLowerCase().includes(word)),
+  // An event has only an id. The instances that are still registered connect it with an address or a version.
+  const foundIds = new Set(found.map(({ id }) => id));
+  const events = (history?.events ?? []).filter(
+    (event) => search.trim() === "" || foundIds.has(event.id ?? "") || findsId(query, event.id ?? ""),
   );
   const state = service === undefined ? null : stateOfService(service);
   return (
@@ -88,16 +90,17 @@ export function ServicePage({ app }: { readonly app: App }) {
       {tab === "" && (
         <section aria-label="Instances">
           <Search app={app} label="Search instances" />
-          {search !== "" && found.length === 0 && (
-            <WhereIsIt search={search} events={query.conditions.length === 0 ? events : []} />
-          )}
+          {search !== "" && found.length === 0 && <WhereIsIt search={search} events={events} />}
           <InstanceList app={app} instances={found} of="service" name={name} />
         </section>
       )}
       {tab === "consumers" && <Consumers path={path} />}
       {tab === "history" && (
         <section class="history" aria-label="History">
-          <Search app={app} label="Search the history" placeholder="Search for an id" />
+          <Search app={app} label="Search the history" placeholder="Search for an id or an address" />
+          {query.conditions.length > 0 && (
+            <p class="more quiet">This search leaves out the instances that are no longer registered.</p>
+          )}
           {history !== null && <History events={events} />}
         </section>
       )}

@@ -15,7 +15,7 @@ import {
 import { compareNames } from "../order.ts";
 import type { Departure, WatchedRegistry, Service } from "../registry.ts";
 import { writeRoute } from "../route.ts";
-import { findsDeparture, findsName, findsService, parseQuery, type Query } from "../search.ts";
+import { findsId, findsService, parseQuery, withoutName, type Query } from "../search.ts";
 import { SummaryRow } from "../summary-row.tsx";
 import { VirtualList } from "../virtual-list.tsx";
 import { Search } from "./search.tsx";
@@ -45,9 +45,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
         {(elsewhere === false || others.names.length === 0) && <FirstSteps namespace={namespace} />}
       </>
     );
-  const left = new Set(
-    registry.departures.filter((one) => findsDeparture(query, one)).map((one) => one.service),
-  );
+  const left = new Set(registry.departures.filter((one) => findsId(query, one.id)).map((one) => one.service));
   const matching = services.filter((service) => findsService(query, service) || left.has(service.name));
   const isHidden = (service: Service): boolean => search === "" && !showsStopped && service.isStopped;
   const found = matching.filter((service) => !isHidden(service)).toSorted(worstFirst);
@@ -146,8 +144,8 @@ function Row(props: { readonly service: Service; readonly title: string; readonl
   const { service, title, query } = props;
   const { counts, namespace, name } = service;
   const split = Object.entries(service.trafficSplit ?? {});
-  // A search that matched an instance stays, to show that instance.
-  const search = findsName(query, name) ? "" : query.text;
+  // The part of the search that matched an instance stays, to show that instance.
+  const search = withoutName(query, name);
   return (
     <SummaryRow
       href={writeRoute({ page: "service", namespace, service: name, search })}
@@ -196,7 +194,7 @@ function Departures({
         </>
       )}
       <p>
-        <a href={writeRoute({ page: "history", namespace })}>Earlier removals</a>
+        <a href={writeRoute({ page: "history", namespace, item: ["removals"] })}>Earlier removals</a>
       </p>
     </aside>
   );
