@@ -59,7 +59,7 @@ test("without a service, instances lists those of all services, by names that ca
   expect((await rollcall("instances", "-o", "name", "-s", url)).printed).toBe("db/a%2F1\nweb/a1\n");
   expect((await rollcall("instances", "--tag", "eu", "-o", "name", "-s", url)).printed).toBe("db/a%2F1\n");
   expect((await rollcall("instances", "-A", "--no-headings", "-s", url)).printed).toMatch(
-    /^db\/a%2F1\t10\.0\.0\.1:80\tup\t.*\tdefault\n.*\ndb\/b1\t.*\tteam\n$/,
+    /^db\/a%2F1\t10\.0\.0\.1:80\tup\t1\t\t\teu\t\tdefault\tnative\n.*\ndb\/b1\t.*\tteam\tnative\n$/,
   );
 });
 

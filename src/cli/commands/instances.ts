@@ -112,7 +112,7 @@ function showAll(context: Context, service: string | undefined, options: Options
     const rows = found.filter(({ instance }) => isSelected(instance, options));
     return {
       rows,
-      columns: isEverywhere ? [...columnsOfAll, namespaceColumn] : columnsOfAll,
+      columns: isEverywhere ? columnsWithNamespace : columnsOfAll,
       json: { instances: rows.map(({ instance }) => instance) },
       warning: await warningOnRest(context, service, options, passesFilter),
     };
@@ -126,7 +126,7 @@ function showInstance(context: Context, name: InstanceName, options: WatchOption
     const instance = await existingInstance(api, name);
     const { checks = [] } = instance;
     const target = { ...name, instance };
-    const fields = [...columnsOfAll, namespaceColumn].filter(({ of }) => (of(target) ?? "") !== "");
+    const fields = columnsWithNamespace.filter(({ of }) => (of(target) ?? "") !== "");
     const checksText = asText({ rows: checks, columns: checkColumns, json: null }, style);
     return {
       rows: style.format === "name" ? fields.slice(0, 1) : fields,
@@ -198,7 +198,11 @@ const columnsOfAll: readonly Column<Target>[] = [
   ...columns.slice(1).map((column) => ({ ...column, of: ({ instance }: Target) => column.of(instance) })),
 ];
 
-const namespaceColumn: Column<Target> = { title: "NAMESPACE", of: ({ namespace }) => namespace };
+/** PROTOCOL stays the last column. */
+const columnsWithNamespace = columnsOfAll.toSpliced(-1, 0, {
+  title: "NAMESPACE",
+  of: ({ namespace }) => namespace,
+});
 
 /** Only for people: a program would take this line for an instance. */
 function remark({
