@@ -15,7 +15,7 @@ test("a response that a newer one has overtaken changes nothing on the page", as
       ttlMs: 600_000,
     });
   await register("a1");
-  await page.goto(`${member.clientUrl}/#/history`);
+  await page.goto(`${member.clientUrl}/#/history/default/removals`);
   await page.getByRole("button", { name: "Show all events" }).click();
   await expectShown(page.getByRole("link", { name: "web/a1" }));
   // Keeps the next response until `deliver` is called, which resolves when the page has drawn again.
