@@ -18,6 +18,8 @@ const pollsMs = 60_000;
 /** Browsers allow six connections to a member, and `live.ts` needs two. */
 const parallelMax = 4;
 const sentencesMax = 5;
+/** In requests. A screen reader speaks each step. */
+const progressEvery = 50;
 
 const outcomes = {
   none: "",
@@ -27,7 +29,7 @@ const outcomes = {
 
 type Reply = Partial<Json<"drained">> & { readonly call: ApiRequest };
 
-/** `signal` ends the wait for consumers. `show` gets the progress of that wait. */
+/** `signal` ends the wait for consumers. `show` gets the progress of the requests and of that wait. */
 export async function runAction(
   live: Live,
   action: Action,
@@ -35,9 +37,15 @@ export async function runAction(
   signal: AbortSignal,
   show: (text: string) => void,
 ): Promise<Progress> {
-  const startedMs = performance.now();
   const calls = action.calls(input);
-  const results = await inParallel(calls, sendCall, parallelMax);
+  let ended = 0;
+  const sendAndCount = async (call: ApiRequest): Promise<Reply | ApiError> => {
+    const result = await sendCall(call);
+    ended += 1;
+    if (ended % progressEvery === 0 && !signal.aborted) show(`Sent ${ended} of ${calls.length} requests …`);
+    return result;
+  };
+  const results = await inParallel(calls, sendAndCount, parallelMax);
   const errors = results.filter((one) => one instanceof ApiError);
   const replies = results.filter((one): one is Reply => !(one instanceof ApiError));
   const revision = Math.max(0, ...replies.map((one) => one.revision ?? 0));
@@ -60,6 +68,8 @@ export async function runAction(
     return { kind: "failed", text };
   }
 
+  // Counted from now, because the requests for a large version can take longer than the wait.
+  const untilMs = performance.now() + pollsMs;
   const pollings: (Json<"polling"> | undefined)[] = [];
   const gaps: string[] = [];
   // A consumer that has read the last drain of a service knows the earlier ones too.
@@ -71,7 +81,7 @@ export async function runAction(
     let polling = first;
     if (first !== undefined)
       await awaitPolls(first, {
-        untilMs: startedMs + pollsMs,
+        untilMs,
         now: () => performance.now(),
         sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
         ask: async () => (signal.throwIfAborted(), (polling = await ask<Json<"polling">>(path))),

@@ -66,6 +66,36 @@ test(
   },
 );
 
+test("a drain whose requests take over a minute shows its progress, and still waits for the consumers", async (context) => {
+  const page = await openPage(context, { mayFail: true });
+  const [cluster, member] = [getCluster(), getCluster().member("n1")];
+  const slow = {
+    op: "register",
+    service: "slow",
+    host: "127.0.0.1",
+    port: 80,
+    version: "v1",
+    ttlMs: 600_000,
+  };
+  const operations = Array.from({ length: 51 }, (_, i) => ({ ...slow, id: `s${i}` }));
+  await cluster.request(member, "POST", "/v1/batch", { operations });
+  const poll = () => cluster.request(member, "GET", "/v1/services/slow/instances");
+  const last = Promise.withResolvers<void>();
+  await page.route("**/instances/s50/drain", (route) => last.promise.then(() => route.continue()));
+  await page.goto(`${member.clientUrl}/#/services/default/slow`);
+  await page.getByRole("button", { name: "Drain version v1" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Drain" }).click();
+  await expectShown(page.getByText("Sent 50 of 51 requests"));
+  await page.evaluate(
+    "{ const now = performance.now.bind(performance); performance.now = () => now() + 61_000 }",
+  );
+  await poll();
+  last.resolve();
+  await expectShown(page.getByText(/^Waiting up to .* for 1 consumer/));
+  await poll();
+  await expectShown(page.getByText(/^Done.* All consumers know\.$/));
+});
+
 test("a search finds a service of another namespace whose instances have all expired", async (context) => {
   const page = await openPage(context, { mayFail: true });
   const [cluster, member] = [getCluster(), getCluster().member("n1")];
