@@ -80,6 +80,8 @@ export async function fillWithRealData(cluster: TestCluster): Promise<void> {
     expect((results as { status: number }[]).filter(({ status }) => status >= 300)).toEqual([]);
   }
 
+  await send("PUT", "/v1/services/warehouse-admin/settings", { trafficSplit: { "2.5.0": 5 } });
+
   const keys = services.flatMap((service) =>
     ["limit", "db/url", "db/pool", "flags.json"].map((name) => `config/${service}/${name}`),
   );
