@@ -14,11 +14,16 @@ export function SummaryRow(props: {
   readonly remark?: string | undefined;
 }) {
   const { href, name, state, counts, labels, remark } = props;
+  const numbers = remarksOn(counts);
   return (
     <a class="summary" href={href}>
       <Mark sign={state.sign} />
       <span class="name">{name}</span>
-      <span class="remark">{[remark, remarksOn(counts)].filter(Boolean).join(", ")}</span>
+      <span class="remark">
+        {remark}
+        {remark && numbers && ", "}
+        <span>{numbers}</span>
+      </span>
       <Labels names={labels} />
       <Bar counts={counts} />
       <span class="word">{state.word}</span>
