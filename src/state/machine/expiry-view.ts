@@ -223,15 +223,20 @@ export class ExpiryView {
     return [instance, ...onIt.filter((one) => heldWith(instance, one) !== null)];
   }
 
-  /** The instances that have registered on these hosts since this time. This looks at every lease. */
-  registeredSince(time: number, hosts: ReadonlySet<string>): readonly Provider[] {
+  get leaseSlots(): number {
+    return this.#stores.state.leases.slots;
+  }
+
+  /** The instances that have registered on these hosts since this time, and are not overdue. This looks at every lease. */
+  registeredSince(time: number, hosts: ReadonlySet<string>, now: number): readonly Provider[] {
     const { leases } = this.#stores.state;
     const found: Provider[] = [];
     for (let slot = 0; slot < leases.slots; slot += 1) {
       const holder = leases.holderOf(slot);
       if (!(holder instanceof Registration) || holder.heardSince < time || holder.lastSilence !== null)
         continue;
-      if (hosts.has(holder.instance.declared.host)) found.push(this.#provider(holder, false));
+      if (holder.firstDeadline > now && hosts.has(holder.instance.declared.host))
+        found.push(this.#provider(holder, false));
     }
     return found;
   }

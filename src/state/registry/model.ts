@@ -149,6 +149,10 @@ export const plainHealth = {
 
 export { nodesPlace };
 
+export function isSameService(left: Omit<InstanceKey, "id">, right: Omit<InstanceKey, "id">): boolean {
+  return left.namespace === right.namespace && left.service === right.service;
+}
+
 export function isNode({ namespace, service }: Omit<InstanceKey, "id">): boolean {
   return namespace === nodesPlace.namespace && service === nodesPlace.service;
 }

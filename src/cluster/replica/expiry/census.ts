@@ -90,7 +90,7 @@ export interface NamespaceCount {
 }
 
 export class Census {
-  /** How many providers were read. */
+  /** In units of about 1 µs: to read a provider takes three, and to count it one. */
   work = 0;
   readonly #view: ExpiryView;
   readonly #lost: LostTime;
@@ -205,8 +205,9 @@ export class Census {
   }
 
   #peersOf(name: string, find: () => readonly Provider[]): readonly Provider[] {
+    const isRead = this.#peers.has(name);
     const peers = once(this.#peers, name, find);
-    this.work += peers.length;
+    this.work += (isRead ? 1 : 4) * peers.length;
     return peers;
   }
 

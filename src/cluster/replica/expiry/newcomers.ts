@@ -3,7 +3,7 @@
 import { joinNames } from "../../../base/lib/names.ts";
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
 import type { Silence } from "../../../state/registry/data/holds.ts";
-import type { Instance } from "../../../state/registry/model.ts";
+import { isSameService, type Instance } from "../../../state/registry/model.ts";
 import { addressOf } from "../../../state/registry/silence.ts";
 import { once } from "./census.ts";
 
@@ -22,8 +22,7 @@ export class Newcomers {
       overdue.flatMap(({ instance }) => view.withThoseOnIt(instance)).map(({ declared }) => declared.host),
     );
     this.#view = view;
-    // Thousands of overdue providers may share one address, and each would look through all others.
-    this.#byAddress = byAddress(view.registeredSince(since, hosts).filter(({ dueAt }) => dueAt > now));
+    this.#byAddress = byAddress(view.registeredSince(since, hosts, now));
   }
 
   /** A node is lost if any of its services is. */
@@ -60,10 +59,6 @@ export class Newcomers {
       return other.lastSilence === null && !wasThere;
     });
   }
-}
-
-function isSameService(left: Instance, right: Instance): boolean {
-  return left.namespace === right.namespace && left.service === right.service;
 }
 
 function byAddress(providers: readonly Provider[]): ReadonlyMap<string, readonly Provider[]> {

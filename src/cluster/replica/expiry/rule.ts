@@ -93,8 +93,13 @@ class Rule {
       holds: Array.from(this.#held.values(), ({ hold }) => hold),
       keepsAny: ends.length < this.#overdue.length,
       isAwaiting: ready.length < this.#overdue.length,
-      work: 10 * this.#overdue.length + this.#census.work + this.#view.markCount,
+      work: this.#work,
     };
+  }
+
+  get #work(): number {
+    const search = this.#foundNewcomers === null ? 0 : this.#view.leaseSlots / 10;
+    return 15 * this.#overdue.length + this.#census.work + this.#view.markCount + search;
   }
 
   #isAwaited({ wait, providers: [provider] }: Overdue): boolean {

@@ -15,7 +15,14 @@ import { never, type Registration } from "../data/registration.ts";
 import type { RegistryState } from "../data/registry-state.ts";
 import { RemovedService } from "../data/removed-services.ts";
 import { registryLimits } from "../limits.ts";
-import { isNode, nodeOf, type Declaration, type Instance, type InstanceKey } from "../model.ts";
+import {
+  isNode,
+  isSameService,
+  nodeOf,
+  type Declaration,
+  type Instance,
+  type InstanceKey,
+} from "../model.ts";
 import { addressOf, endsWithMachine, isOnlySilent, mayReplace, reapingTime, silentMs } from "../silence.ts";
 import { nameCheck } from "../status.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
@@ -88,7 +95,7 @@ function abandonChecks(context: Context, record: Registration): void {
 function isReplaced(context: Context, dead: Registration, command: Register): boolean {
   const { state } = context;
   const { instance } = dead;
-  if (instance.namespace === command.namespace && instance.service === command.service) return false;
+  if (isSameService(instance, command)) return false;
   if (wasThere(state.catalog.find(command), command.declared) || !maySenderReplace(context, dead))
     return false;
   return silentChecks(dead, state.now, registryLimits.deadAfterMs).some(({ definition }) =>
