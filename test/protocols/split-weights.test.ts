@@ -8,8 +8,10 @@ import { fromConsul } from "../../src/protocols/consul/copies.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import type { Host } from "../../src/protocols/nacos/instances.ts";
-import { versionBefore } from "../../src/state/common/versions.ts";
+import { commandVersion, versionBefore } from "../../src/state/common/versions.ts";
 import type { MachineView } from "../../src/state/machine/view.ts";
+import { linkContext, startLink } from "../links/in-process.ts";
+import { serve } from "./native/harness.ts";
 import { listen, serveHttp } from "./nacos/serve-nacos.ts";
 
 const host = "10.0.0.1";
@@ -20,11 +22,16 @@ interface Entry {
 }
 
 /** `web` has v1 at the ports 1 to 3, and v2 at port 4. */
-async function serveWeb() {
+async function serveWeb({ isUpgraded = true } = {}) {
   const served = await serveHttp();
   const { url, server, core, member, ask } = served;
   // Brings the newest rules into force, as a leader does.
-  member.commit({ kind: "expire" });
+  const upgrade = (): void => {
+    member.commandVersion = commandVersion;
+    member.commit({ kind: "expire" });
+  };
+  if (isUpgraded) upgrade();
+  else member.commandVersion = versionBefore("splitsInWeights");
   const consulUrl = `http://127.0.0.1:${await server.open(listen, consulRoutes("dc1"))}/v1`;
   const dns = await openDnsPort({ core, listen, domains: ["consul"], datacenter: "dc1" });
   onTestFinished(() => dns.close());
@@ -41,6 +48,7 @@ async function serveWeb() {
     (await ask("GET", "ns/instance/list?serviceName=web")).json["hosts"] as Host[];
   return {
     ...served,
+    upgrade,
     consulUrl,
     put,
     consul,
@@ -153,6 +161,92 @@ test.each([5, 0])(
   },
 );
 
+test.each(["POST", "PUT", "PATCH"])(
+  "Nacos' %s of a listed weight without metadata keeps the stored weight, and any other weight is stored",
+  async (method) => {
+    const { ask, register, split } = await serveWeb();
+    await register("near", { host, port: 5, version: "v1", zone: "east" });
+    const address = { serviceName: "web", ip: host, port: "4", clusterName: "east", metadata: "version=v2" };
+    await ask("POST", "ns/instance", { ...address, weight: "0.5" });
+    await split({ v2: 5 });
+    const write = async (weight: number, enabled = true): Promise<unknown> => {
+      await ask(method, "ns/instance", { ...address, weight: String(weight), enabled: String(enabled) });
+      return (await ask("GET", `ns/instance?serviceName=web&ip=${host}&port=4`)).json["weight"];
+    };
+    for (const [clusters, listed] of [
+      ["", 53],
+      ["east", 13],
+    ] as const) {
+      const { json } = await ask("GET", `ns/instance/list?serviceName=web&clusters=${clusters}`);
+      expect(json["hosts"]).toContainEqual(expect.objectContaining({ port: 4, weight: listed }));
+      expect([await write(listed, false), await write(listed)]).toEqual([0.5, 0.5]);
+    }
+    expect(await write(54)).toBe(54);
+    await split({});
+    expect(await write(53)).toBe(53);
+  },
+);
+
+test("a gRPC registration of a listed weight without metadata keeps the stored weight", async () => {
+  const { connect, core, split } = await serveWeb();
+  const client = connect();
+  const write = async (weight: number): Promise<number | undefined> => {
+    const instance = { ip: host, port: 4, weight, metadata: { version: "v2" } };
+    await client.ask("InstanceRequest", { serviceName: "web", type: "registerInstance", instance });
+    return core.own.view.instance({ namespace: "default", service: "web", id: `${host}:4` })?.declared.weight;
+  };
+  await write(2);
+  await split({ v2: 5 });
+  expect([await write(40), await write(41)]).toEqual([2, 41]);
+});
+
+test.each([
+  ["agent/service/register", 5, ""],
+  ["agent/service/register", 0, ""],
+  ["agent/service/register", 5, "tag=blue"],
+  ["catalog/register", 5, ""],
+])(
+  "Consul's %s of listed weights without metadata keeps the stored ones, and others are stored (v2=%i %s)",
+  async (path, v2, query) => {
+    const { consulUrl, put, consul, register, split } = await serveWeb();
+    await register("a1", { host, port: 1, version: "v1", tags: ["blue"] });
+    const write = async (Weights: object): Promise<unknown> => {
+      const service = { ID: "b", Address: host, Port: 4, Tags: ["blue"], Meta: { version: "v2" }, Weights };
+      await put(
+        `${consulUrl}/${path}`,
+        path === "catalog/register"
+          ? { Node: "far", Address: host, Service: { ...service, Service: "web" } }
+          : { ...service, Name: "web" },
+      );
+      await split({});
+      const stored = (await consul()).at(-1)!.Service.Weights;
+      await split({ v2 });
+      return stored;
+    };
+    const stored = await write({ Passing: 6, Warning: 2 });
+    const { Weights } = (await consul(query)).at(-1)!.Service;
+    expect(Weights).not.toEqual(stored);
+    expect(await write(Weights)).toEqual({ Passing: 6, Warning: 2 });
+    expect(await write({ ...Weights, Passing: 7 })).toEqual({ Passing: 7, Warning: 2 });
+  },
+);
+
+test.each(["consul", "nacos"])(
+  "a link that reads a split service through %s copies the stored weights",
+  async (protocol) => {
+    const { consulUrl, httpPort, split, addToConsul } = await serveWeb();
+    await addToConsul({ Passing: 6, Warning: 2 });
+    await split({ v2: 5 });
+    const context = linkContext((await serve()).url, "old");
+    startLink(context, {
+      url: `${protocol}://127.0.0.1:${protocol === "consul" ? new URL(consulUrl).port : httpPort}`,
+    });
+    const copies = async () => (await context.registry.discover("web")).instances;
+    await expect.poll(async () => weightsOf(await copies()), { timeout: 10_000 }).toEqual([1, 1, 1, 6]);
+    expect(JSON.stringify(await copies())).not.toContain("rollcall-weight");
+  },
+);
+
 test("lists keep the stored weights while an older member could store a scaled one", async () => {
   const { core, split } = await serveWeb();
   await split({ v2: 5 });
@@ -161,6 +255,27 @@ test("lists keep the stored weights while an older member could store a scaled o
   const older = { commandVersion: versionBefore("splitsInWeights"), settings: view.settings.bind(view) };
   expect(splitOf(view, instances)).toEqual([["v2", 5]]);
   expect(splitOf(older as MachineView, instances)).toEqual([]);
+});
+
+test("after an upgrade, queries show a split at once, and subscribers get it with the next change", async () => {
+  const { core, upgrade, register, connect, nacos, consul, resolver, split } = await serveWeb({
+    isUpgraded: false,
+  });
+  await register("b", { host, port: 4, version: "v2" });
+  await split({ v2: 5 });
+  const client = connect();
+  await client.ask("SubscribeServiceRequest", { serviceName: "web", subscribe: true });
+  expect(passingOf(await consul())).toEqual([1, 1, 1, 1]);
+  const { revision } = core.own.view;
+
+  upgrade();
+  expect(core.own.view.revision).toBe(revision);
+  expect(passingOf(await consul())).toEqual([253, 253, 253, 40]);
+  expect(weightsOf(await nacos())).toEqual([253, 253, 253, 40]);
+  expect(weightsOf(await resolver.resolveSrv("web.service.consul")).at(-1)).toBe(40 * 256);
+  await split({ v2: 6 });
+  await split({ v2: 5 });
+  await expect.poll(async () => JSON.stringify(await client.heard())).toContain('"port":4,"weight":40,');
 });
 
 test("whole weights give a version its share within a hundredth of it, with up to 100 instances of each", () => {

@@ -3,12 +3,12 @@
  * Stored weights stay as they are.
  */
 
-import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
+import { finish, forEachInSteps, type Steps } from "../../base/lib/steps.ts";
 import { partsOf, type TrafficSplit } from "../../base/lib/traffic-split.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { versionOf } from "../../state/registry/labels.ts";
-import { effective, type Instance } from "../../state/registry/model.ts";
+import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 
 /** HAProxy refuses a weight above 256, and templates pass Consul's weights on to it. */
@@ -103,4 +103,38 @@ export function unscaled(weight: number, metadata: Metadata | null | undefined, 
   const pair = metadata?.[scaledMark]?.split(",")[position] ?? "";
   const [, shown, stored] = /^(\d+)=(\d+(?:\.\d+)?(?:e-\d+)?)$/.exec(pair) ?? [];
   return Number(shown) === weight && Number(stored) <= registryLimits.weightMax ? Number(stored) : weight;
+}
+
+/** How a protocol lists the instances of a service. */
+interface Listing {
+  /** The names of the lists that have this instance, besides the list of all: its cluster, or its tags. */
+  readonly listsOf: (shown: Declaration) => readonly string[];
+  readonly weightOf: (shown: Declaration) => number;
+}
+
+/**
+ * How the lists scale the weights of this instance now, to recognise a write-back that lacks the mark. Empty if the
+ * `written` metadata has the mark, or the service has no split. An instance that is not up is also scaled as if it were,
+ * because a script that has disabled it enables it with the weight that it read before.
+ */
+export function listedScales(
+  registry: MachineView,
+  instance: Instance,
+  written: Metadata | null | undefined,
+  { listsOf, weightOf }: Listing,
+): readonly ((weight: number) => number)[] {
+  const split = splitOf(registry, [instance]);
+  if (split.length === 0 || written?.[scaledMark] !== undefined) return [];
+  const own = effective(instance);
+  const weighted = (shown: Declaration): Weighted => ({ version: versionOf(shown), weight: weightOf(shown) });
+  const others = registry
+    .instances(instance.namespace, instance.service)
+    .filter(({ id }) => id !== instance.id)
+    .map(effective)
+    .filter(({ status }) => status === "up");
+  const lists = listsOf(own).map((name) => others.filter((one) => listsOf(one).includes(name)));
+  return [others, ...lists.filter(({ length }) => length < others.length)]
+    .flatMap((list) => (own.status === "up" ? [[...list, own]] : [[...list, own], list]))
+    .map((up) => finish(scaleFor(split, up.map(weighted))))
+    .map((scale) => (weight) => scale({ version: versionOf(own), weight }));
 }

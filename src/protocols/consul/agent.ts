@@ -15,7 +15,7 @@ import { isInForce } from "../../state/common/versions.ts";
 import { overrideStatusOf } from "../common/services.ts";
 import { hasFlag, inNamespace, type ConsulCall } from "./call.ts";
 import { checkOf, serviceChecks } from "./check-definitions.ts";
-import { checkSchema, serviceShape } from "./definition-schemas.ts";
+import { checkSchema, serviceShape, type ServiceFields } from "./definition-schemas.ts";
 import { anyNode } from "./directory.ts";
 import { fields, lenientBody, textField } from "./fields.ts";
 import { goFlag } from "./go-values.ts";
@@ -29,7 +29,7 @@ import {
   putService,
   updateNode,
 } from "./registration.ts";
-import { describeService, hostOfNode, type Described } from "./service-definitions.ts";
+import { describeService, hostOfNode, withStoredWeights, type Described } from "./service-definitions.ts";
 
 const serviceBody = body(
   fields({
@@ -58,12 +58,18 @@ export async function register(request: ConsulCall): Promise<HttpResponse> {
   const call = inNamespace(request, given.Namespace);
   const { machine } = call;
   const id = given.ID || name;
-  const described = describeService(given, { id, node: machine }, hostOfNode(machine));
+  const describe = (fields: ServiceFields): Described =>
+    describeService(fields, { id, node: machine }, hostOfNode(machine));
+  const described = describe(given);
   const checks = serviceChecks([given.Check, ...(given.Checks ?? [])], { id, name }, machine);
   const isReplacing = hasFlag(call, "replace-existing-checks");
   await updateNode(call, call.machine, () => {
     const present = findOn(call, "service", machine, id) ?? sameFromElsewhere(call, name, described);
-    return putService(call, name, described, present, { checks, isRemoved: () => isReplacing });
+    const meant = withStoredWeights(call.caller.view, present, given);
+    return putService(call, name, meant === given ? described : describe(meant), present, {
+      checks,
+      isRemoved: () => isReplacing,
+    });
   });
   return done;
 }

@@ -120,7 +120,17 @@ async function encoded(
   const { exchange, query, namespace } = call;
   const [path] = exchange.request.url?.split("?", 1) ?? [];
   const parameters = listParameters.map((name) => query.getAll(name));
-  const key = JSON.stringify(["consul", path, call.datacenter, namespace, parameters, machine]);
+  // The end of an upgrade changes weights without a new revision.
+  const { commandVersion } = call.caller.view;
+  const key = JSON.stringify([
+    "consul",
+    path,
+    call.datacenter,
+    namespace,
+    parameters,
+    machine,
+    commandVersion,
+  ]);
   const list = await encodedOnce(call, {
     query: key,
     revision,

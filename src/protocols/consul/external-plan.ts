@@ -18,6 +18,7 @@ import { describedOf, type CheckChanges } from "./registration.ts";
 import {
   describeNode,
   describeService,
+  withStoredWeights,
   hasLabels,
   hostOfNode,
   type Described,
@@ -143,7 +144,11 @@ function planService(
   const nodeAfter =
     node.isWritten && node.described ? node.described : node.before && describedOf(node.before);
   const described = describeService(
-    withoutForeignAddress(call, given.Service, nodeAfter, given.Address),
+    withStoredWeights(
+      call.caller.view,
+      before,
+      withoutForeignAddress(call, given.Service, nodeAfter, given.Address),
+    ),
     {
       id,
       node: node.name,

@@ -6,15 +6,16 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { parseHostAndPort } from "../../base/lib/host-and-port.ts";
 import type { Reach } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
-import type { Declaration } from "../../state/registry/model.ts";
+import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
+import type { MachineView } from "../../state/machine/view.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { declaration, registration, toDeclaration } from "../../serving/input/registration.ts";
 import { isWildcardAddress } from "./definition-fields.ts";
 import type { ServiceFields } from "./definition-schemas.ts";
-import { storedProxy, type Facts } from "./facts.ts";
+import { factsOf, storedProxy, type Facts } from "./facts.ts";
 import { isZero } from "./go-values.ts";
-import { unscaled, withoutScaledMark } from "../common/split-weights.ts";
+import { listedScales, unscaled, withoutScaledMark } from "../common/split-weights.ts";
 
 export interface Described {
   readonly declared: Declaration;
@@ -58,6 +59,26 @@ export function describeService(
       ...(given.Connect?.Native && { isConnectNative: true }),
     },
   };
+}
+
+/** A write of the weights that a traffic split lists for the `present` instance keeps the stored weights. */
+export function withStoredWeights(
+  registry: MachineView,
+  present: Instance | null,
+  given: ServiceFields,
+): ServiceFields {
+  const { Weights, Meta } = given;
+  if (present === null || !Weights) return given;
+  const stored = { Passing: present.declared.weight, Warning: factsOf(present).warningWeight ?? 1 };
+  if (Weights.Passing === stored.Passing && Weights.Warning === stored.Warning) return given;
+  const scales = listedScales(registry, present, Meta, {
+    listsOf: ({ tags }) => tags,
+    weightOf: ({ weight }) => weight,
+  });
+  const shown = { ...stored, Passing: effective(present).weight };
+  const meant = (name: keyof typeof stored): number =>
+    scales.some((scale) => scale(shown[name]) === Weights[name]) ? stored[name] : Weights[name];
+  return { ...given, Weights: { Passing: meant("Passing"), Warning: meant("Warning") } };
 }
 
 function positionsOf(given: readonly string[], tags: readonly string[]): number[] {

@@ -21,6 +21,7 @@ import {
   isEnabled,
   metadataOf,
   statusOf,
+  withStoredWeight,
   type GivenInstance,
 } from "./instances.ts";
 import { groupedName, registryPlace, type Place } from "./names.ts";
@@ -96,16 +97,17 @@ export async function replaceUpdate(call: NacosCall): Promise<HttpResponse> {
   const [place, given] = [placeIn(call), instanceIn(call.parameters)];
   // Validates the address and the metadata.
   declarationOf(given, 30_000);
-  const update = {
-    weight: unscaled(given.weight ?? 1, given.metadata),
+  const updateFor = (present: Instance | null): Update => ({
+    weight: unscaled(withStoredWeight(call.caller.view, present, given).weight ?? 1, given.metadata),
     enabled: given.enabled ?? true,
     metadata: withoutScaledMark(given.metadata ?? {}),
-  };
+  });
   const key = keyAt(place, given);
-  if (!(await registrations.update(call.caller, key, () => update, { endsDrain: given.enabled === true }))) {
+  const endsDrain = given.enabled === true;
+  if (!(await registrations.update(call.caller, key, (_, present) => updateFor(present), { endsDrain }))) {
     if (!serviceExists(call.caller.view, place))
       return failure(call, "noService", `service not found: ${groupedName(place.service)}`);
-    await registrations.retainUpdate(call.caller, key, update);
+    await registrations.retainUpdate(call.caller, key, updateFor(null));
   }
   return success(call, "ok");
 }
@@ -121,8 +123,11 @@ export async function patchUpdate(call: NacosCall): Promise<HttpResponse> {
   const isFound = await registrations.update(
     call.caller,
     key,
-    (earlier) => ({
-      weight: weight === undefined ? earlier.weight : unscaled(weight, metadata),
+    (earlier, present) => ({
+      weight:
+        weight === undefined
+          ? earlier.weight
+          : unscaled(withStoredWeight(call.caller.view, present, { weight, metadata }).weight, metadata),
       enabled: enabled ?? earlier.enabled,
       metadata: withoutScaledMark(metadata ?? earlier.metadata),
     }),

@@ -13,7 +13,8 @@ import {
 import { parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { groupedName, type NacosService } from "./names.ts";
-import { unscaled, withoutScaledMark } from "../common/split-weights.ts";
+import { listedScales, unscaled, withoutScaledMark } from "../common/split-weights.ts";
+import type { MachineView } from "../../state/machine/view.ts";
 
 export const defaultCluster = "DEFAULT";
 
@@ -157,6 +158,21 @@ function isHealthy(instance: Instance, { status }: Declaration): boolean {
 export function weightOf(declared: Shown): number {
   const exact = Number(factOf(declared, facts.weight));
   return exact > 0 && Math.ceil(exact) === declared.weight ? exact : declared.weight;
+}
+
+/** A write of the weight that a traffic split lists for the `present` instance keeps the stored weight. */
+export function withStoredWeight<Given extends Pick<GivenInstance, "weight" | "metadata">>(
+  registry: MachineView,
+  present: Instance | null,
+  given: Given,
+): Given {
+  const { weight, metadata } = given;
+  if (present === null || typeof weight !== "number" || weight === weightOf(present.declared)) return given;
+  const listing = { listsOf: ({ zone }: Declaration) => [zone ?? defaultCluster], weightOf };
+  const isListed = listedScales(registry, present, metadata, listing).some(
+    (scale) => scale(weightOf(effective(present))) === weight,
+  );
+  return isListed ? { ...given, weight: weightOf(present.declared) } : given;
 }
 
 /** A persistent instance has no client that keeps it alive. Before `typedChecks`, its probes renewed a lease. */

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { policies } from "../../serving/policy.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { leaseMs } from "./client.ts";
-import { declarationOf, givenInstance, idOf } from "./instances.ts";
+import { declarationOf, givenInstance, idOf, withStoredWeight } from "./instances.ts";
 import { defaultGroup, namespaceOf, placeOf, registryPlace, type Place } from "./names.ts";
 import { pageOf } from "./parameters.ts";
 import { successOf, longSuccessOf, optionalFlag as flag, optionalText as text } from "./payload.ts";
@@ -43,9 +43,15 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
   [
     "InstanceRequest",
     requestType(keepInstance, instanceRequest, async (context, { type, instance, ...given }) => {
+      const { caller, client } = context;
+      const place = placeIn(context, "write", given);
+      const present = caller.view.instance({ ...registryPlace(place), id: idOf(instance) });
       // Whatever the client had in this service, it now has this instance, or none.
-      const declared = type === "registerInstance" ? [declarationOf(instance, leaseMs)] : [];
-      await context.client.provide(context.caller, placeIn(context, "write", given), declared);
+      const declared =
+        type === "registerInstance"
+          ? [declarationOf(withStoredWeight(caller.view, present, instance), leaseMs)]
+          : [];
+      await client.provide(caller, place, declared);
       return successOf("InstanceResponse", { type });
     }),
   ],

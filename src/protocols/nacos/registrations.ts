@@ -25,6 +25,7 @@ import {
   heartbeatTimes,
   isPersistent,
   metadataOf,
+  withStoredWeight,
   type GivenInstance,
 } from "./instances.ts";
 import { putRecord, recordIn } from "./records.ts";
@@ -74,8 +75,9 @@ export async function registerWithHeartbeats(
   key: InstanceKey,
   given: GivenInstance,
 ): Promise<void> {
-  await register(caller, key, (_, updated) => {
-    const declared = updated(declarationOf(given, registryLimits.ttlMsDefault));
+  await register(caller, key, (present, updated) => {
+    const meant = withStoredWeight(caller.view, present, given);
+    const declared = updated(declarationOf(meant, registryLimits.ttlMsDefault));
     const { ttlMs, keepDownMs } = heartbeatLease(declared);
     return {
       declared: withProtocol("nacos", { ...declared, ttlMs }),
@@ -114,12 +116,13 @@ export async function registerPersistent(
   key: InstanceKey,
   given: GivenInstance,
 ): Promise<void> {
-  const declared = declarationOf({ ...given, healthy: true }, registryLimits.ttlMsDefault);
   // The checker may have been changed at another member.
   await caller.read({ consistency: "linearizable" });
-  await register(caller, key, (_, updated) =>
-    persistent(caller, key, withProtocol("nacos", updated(declared)), given.healthy ?? true),
-  );
+  await register(caller, key, (present, updated) => {
+    const meant = withStoredWeight(caller.view, present, { ...given, healthy: true });
+    const declared = updated(declarationOf(meant, registryLimits.ttlMsDefault));
+    return persistent(caller, key, withProtocol("nacos", declared), given.healthy ?? true);
+  });
 }
 
 /** Gives a persistent instance the present check of its cluster. Leaves other instances as they are. */
@@ -166,7 +169,7 @@ export function instanceAt(registry: RegistryView, key: InstanceKey): Instance |
 export function update(
   caller: Caller,
   key: InstanceKey,
-  change: (earlier: Update) => Update,
+  change: (earlier: Update, present: Instance) => Update,
   { endsDrain = false } = {},
 ): Promise<boolean> {
   return caller.update(keyText(key), async () => {
@@ -174,7 +177,7 @@ export function update(
     const instance = caller.view.instance(key) ?? instanceAt(caller.view, key);
     if (instance === null) return false;
     const before = instance.declared;
-    const after = withUpdate(before, change(updateOf(before) ?? noUpdate));
+    const after = withUpdate(before, change(updateOf(before) ?? noUpdate, instance));
     const { version, weight, status } = after;
     // In a patch, the last value of a key counts.
     const metadata = [...before.metadata.map(([name]) => [name, null] as const), ...after.metadata];

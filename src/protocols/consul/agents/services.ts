@@ -32,7 +32,7 @@ import {
   updateNode,
   type CheckChanges,
 } from "../registration.ts";
-import { describeService } from "../service-definitions.ts";
+import { describeService, withStoredWeights } from "../service-definitions.ts";
 import { aliveReport } from "./heartbeats.ts";
 import { asSender, claimedNode } from "./ownership.ts";
 
@@ -101,7 +101,7 @@ export async function registerService(request: ConsulCall): Promise<HttpResponse
     const keepsTags = given.EnableTagOverride && present !== null;
     const Tags = keepsTags ? [...withRepeats(present.declared.tags, factsOf(present))] : given.Tags;
     const { declared, facts } = describeService(
-      { ...given, Tags },
+      withStoredWeights(caller.view, present, { ...given, Tags }),
       { id, node: node.id },
       node.declared.host,
     );
