@@ -2,13 +2,10 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer, get, type IncomingMessage } from "node:http";
-import { createServer, type ServerHttp2Session } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
-import { Responder } from "../../../src/serving/listeners/grpc/framing.ts";
-import { message, text } from "../../../src/serving/listeners/grpc/protobuf.ts";
 import { TestCluster } from "../../support/cluster.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { startProvider } from "../../support/http-provider.ts";
@@ -17,47 +14,13 @@ import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { build, startServers, tokenFlags, type Tokens } from "../clients.ts";
-
-const answer = message({ name: [1, text] });
+import { provide, type Provider } from "./provider.ts";
 
 const tokens: Tokens = {
   provider: { write: ["services:names"], check: ["services:names"] },
   consumer: { read: ["services"] },
   operator: { operate: ["services:names"] },
 };
-
-interface Provider {
-  readonly port: number;
-  calls: number;
-  /** Finishes the calls that it has, as a program does at SIGTERM. */
-  stop(): void;
-  kill(): void;
-}
-
-/** Answers every call over gRPC with its name. */
-async function provide(name: string): Promise<Provider> {
-  const server = createServer();
-  const sessions = new Set<ServerHttp2Session>();
-  server.on("session", (session) => sessions.add(session));
-  server.on("stream", (stream) => {
-    const responder = new Responder(stream);
-    responder.send(answer.encode({ name }));
-    responder.end(null);
-    provider.calls += 1;
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const stop = (): void => {
-    server.close();
-    for (const session of sessions) session.close();
-  };
-  const kill = (): void => {
-    server.close();
-    for (const session of sessions) session.destroy();
-  };
-  onTestFinished(kill);
-  const provider = { port: (server.address() as AddressInfo).port, calls: 0, stop, kill };
-  return provider;
-}
 
 /** Changes an instance of `names`. While there is no leader, it is tried again. */
 async function write(member: MemberProcess, method: string, path: string, body: object): Promise<void> {

@@ -4,6 +4,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -21,6 +22,10 @@ func main() {
 	}
 	if os.Args[1] == "provide" {
 		provide(os.Args[2], registry)
+	}
+	if os.Args[1] == "rewrite" {
+		rewrite(os.Args[2] == "with-metadata", registry)
+		return
 	}
 	for index := uint64(0); ; {
 		index = consume(registry, index)
@@ -69,6 +74,32 @@ func consume(registry *api.Client, index uint64) uint64 {
 	sort.Strings(names)
 	fmt.Printf("%d listed, answers from %s\n", len(listed), strings.Join(names, " "))
 	return meta.LastIndex
+}
+
+// Writes each listed instance back, and notes its listed weight in the metadata `rewritten`.
+func rewrite(withMetadata bool, registry *api.Client) {
+	listed, _, err := registry.Health().Service("echo", "", true, nil)
+	if err != nil {
+		panic(err)
+	}
+	for _, entry := range listed {
+		service := entry.Service
+		metadata := map[string]string{"version": service.Meta["version"], "rewritten": fmt.Sprint(service.Weights.Passing)}
+		if withMetadata {
+			maps.Copy(metadata, service.Meta)
+		}
+		err := registry.Agent().ServiceRegister(&api.AgentServiceRegistration{
+			ID:      service.ID,
+			Name:    service.Service,
+			Address: service.Address,
+			Port:    service.Port,
+			Weights: &service.Weights,
+			Meta:    metadata,
+		})
+		if err != nil {
+			panic(err)
+		}
+	}
 }
 
 func call(service *api.AgentService) (string, error) {

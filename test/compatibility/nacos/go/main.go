@@ -4,6 +4,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -33,6 +34,13 @@ func main() {
 	}
 	if os.Args[1] == "provide" {
 		provide(os.Args[2], registry)
+	}
+	if os.Args[1] == "rewrite" {
+		rewrite(os.Args[2] == "with-metadata", registry)
+		return
+	}
+	for os.Args[1] == "balance" {
+		balance(registry)
 	}
 	for {
 		consume(registry)
@@ -133,6 +141,45 @@ func consume(registry naming_client.INamingClient) {
 	}
 	sort.Strings(names)
 	fmt.Printf("%d listed, answers from %s\n", len(service.Hosts), strings.Join(names, " "))
+}
+
+// Calls the instance that the client chooses.
+func balance(registry naming_client.INamingClient) {
+	instance, err := registry.SelectOneHealthyInstance(vo.SelectOneHealthInstanceParam{ServiceName: "echo"})
+	if err == nil {
+		_, err = call(instance.Ip, instance.Port)
+	}
+	if err != nil {
+		fmt.Println(err)
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// Writes each listed instance back, and notes its listed weight in the metadata `rewritten`.
+func rewrite(withMetadata bool, registry naming_client.INamingClient) {
+	instances, err := registry.SelectAllInstances(vo.SelectAllInstancesParam{ServiceName: "echo"})
+	if err != nil {
+		panic(err)
+	}
+	for _, instance := range slices.Clone(instances) {
+		metadata := map[string]string{"version": instance.Metadata["version"], "rewritten": fmt.Sprint(instance.Weight)}
+		if withMetadata {
+			maps.Copy(metadata, instance.Metadata)
+		}
+		_, err := registry.UpdateInstance(vo.UpdateInstanceParam{
+			ServiceName: "echo",
+			Ip:          instance.Ip,
+			Port:        instance.Port,
+			Weight:      instance.Weight,
+			Enable:      instance.Enable,
+			Healthy:     instance.Healthy,
+			Ephemeral:   instance.Ephemeral,
+			Metadata:    metadata,
+		})
+		if err != nil {
+			panic(err)
+		}
+	}
 }
 
 func call(ip string, port uint64) (string, error) {

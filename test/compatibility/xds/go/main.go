@@ -22,6 +22,9 @@ func main() {
 	if err != nil {
 		panic(err)
 	}
+	for os.Args[1] == "balance" {
+		call(client)
+	}
 	for {
 		var answers []string
 		for range 8 {

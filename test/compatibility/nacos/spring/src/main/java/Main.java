@@ -39,7 +39,8 @@ public class Main {
         "spring.cloud.nacos.config.file-extension", "properties",
         "spring.config.import", "nacos:greeting?group=APP&refreshEnabled=true"));
     var caller = application.run().getBean(RestTemplate.class);
-    for (boolean isFound = false; true; Thread.sleep(50)) {
+    long pauseMs = Long.parseLong(System.getenv().getOrDefault("PAUSE_MS", "50"));
+    for (boolean isFound = false; true; Thread.sleep(pauseMs)) {
       try {
         System.out.println(other + " says " + caller.getForObject("http://" + other + "/", String.class));
         isFound = true;

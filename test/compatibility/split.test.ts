@@ -1,0 +1,199 @@
+/** A traffic split with real consumers, and with real programs that write a listed instance back. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, onTestFinished, test, type TestContext } from "vitest";
+import { Registry } from "../../src/client/registry.ts";
+import type { TestCluster } from "../support/cluster.ts";
+import { freePorts } from "../support/free-ports.ts";
+import { startProvider } from "../support/http-provider.ts";
+import { needs } from "../support/needs.ts";
+import { ShellProcess } from "../support/shell-process.ts";
+import { waitFor } from "../support/wait-for.ts";
+import { build, startAs, startServers, type Servers } from "./clients.ts";
+import { provide } from "./xds/provider.ts";
+
+/** An even spread gives v2 20 %. */
+const fleet = ["v1", "v1", "v1", "v1", "v2"];
+const callsCounted = 10_000;
+
+/** Returns what the command has printed. */
+async function rollcall(command: string): Promise<string> {
+  const program = new ShellProcess(`./scripts/rollcall ${command}`);
+  expect(await program.ended(), program.output).toBe(0);
+  return program.output;
+}
+
+function splitEcho({ members }: TestCluster): Promise<string> {
+  return rollcall(`--token admin --server ${members[0]!.clientUrl} split echo v2=5`);
+}
+
+/** Makes one call after the other until the test ends. The providers count those that arrive. */
+function keepCalling(call: () => Promise<Response>): void {
+  const ended = new AbortController();
+  const loop = async (): Promise<void> => {
+    while (!ended.signal.aborted)
+      await call()
+        .then((response) => response.text())
+        .catch(() => sleep(100));
+  };
+  const running = loop();
+  onTestFinished(() => (ended.abort(), running));
+}
+
+interface Consumer {
+  readonly name: string;
+  readonly protocol: "nacos" | "dns" | "xds" | "native";
+  /** How long it may keep the list from before the split. */
+  readonly cacheMs?: number;
+  readonly ignoresWeights?: true;
+  /** Starts to call `echo` without a pause. */
+  readonly start: (context: TestContext, servers: Servers) => unknown;
+}
+
+function spring(variables: string): Pick<Consumer, "protocol" | "cacheMs" | "start"> {
+  return {
+    protocol: "nacos",
+    cacheMs: 35_000,
+    start: (context, { addresses }) =>
+      startAs(
+        "consumer",
+        `PAUSE_MS=0 ${variables} ${build(context, "nacos/spring")} call shop echo ${addresses.join(",")}`,
+      ),
+  };
+}
+
+const consumers: readonly Consumer[] = [
+  {
+    name: "Spring Cloud Alibaba 2025.0.0.0 with its weighted balancer",
+    ...spring("SPRING_CLOUD_LOADBALANCER_NACOS_ENABLED=true"),
+  },
+  { name: "Spring Cloud Alibaba 2025.0.0.0 with the default balancer", ...spring(""), ignoresWeights: true },
+  {
+    name: "Nacos' client for Go 2.3.2",
+    protocol: "nacos",
+    start: (context, { addresses }) =>
+      startAs("consumer", `${build(context, "nacos/go")} balance ${addresses.join(",")}`),
+  },
+  {
+    name: "HAProxy on SRV records",
+    protocol: "dns",
+    start: async (context, { cluster, addresses }) => {
+      needs(context, "haproxy");
+      const [port] = await freePorts(1);
+      const file = join(cluster.folder, "haproxy.cfg");
+      writeFileSync(
+        file,
+        `defaults
+          mode http
+          timeout connect 5s
+          timeout client 5s
+          timeout server 5s
+        resolvers rollcall
+          ${addresses.map((address, i) => `nameserver n${i} ${address}`).join("\n")}
+          accepted_payload_size 8192
+        listen echo
+          bind 127.0.0.1:${port}
+          server-template echo 10 _echo._tcp.service.consul resolvers rollcall resolve-opts allow-dup-ip init-addr none\n`,
+      );
+      new ShellProcess(`haproxy -db -f ${file}`);
+      keepCalling(() => fetch(`http://127.0.0.1:${port}`));
+    },
+  },
+  {
+    name: "gRPC for Go 1.86.0 through xDS",
+    protocol: "xds",
+    start: async (context, { cluster, balancer }) => {
+      const file = join(cluster.folder, "xds.json");
+      writeFileSync(file, await rollcall(`--token consumer bootstrap ${balancer}`));
+      new ShellProcess(`env GRPC_XDS_BOOTSTRAP=${file} ${build(context, "xds/go")} balance xds:///echo`);
+    },
+  },
+  {
+    name: "the Node client",
+    protocol: "native",
+    start: (_, { cluster }) => {
+      const servers = cluster.members.map(({ clientUrl }) => clientUrl);
+      const registry = new Registry({ servers, token: "consumer" });
+      onTestFinished(() => registry.close());
+      const echo = registry.service("echo");
+      keepCalling(() => echo.fetch("/"));
+    },
+  },
+];
+
+for (const { name, protocol, cacheMs = 0, ignoresWeights, start } of consumers)
+  test(`${name} ${ignoresWeights ? "ignores a split, and is named" : "follows a split"}`, async (context) => {
+    const servers = await startServers(protocol === "native" ? null : `${protocol}-listen`, {
+      // Spring's program registers itself.
+      tokens: { consumer: { read: ["services", "configurations:greeting"], write: ["services:shop"] } },
+    });
+    const { cluster } = servers;
+    const called: string[] = [];
+    for (const [i, version] of fleet.entries()) {
+      const count = (): number => (called.push(version), 200);
+      const { port } = await (protocol === "xds" ? provide : startProvider)(version, count);
+      const instance = { host: "127.0.0.1", port, version, ttlMs: 600_000 };
+      await cluster.request(cluster.member("n1"), "PUT", `/v1/services/echo/instances/a${i}`, instance);
+    }
+    await start(context, servers);
+    await waitFor(() => called.includes("v2"), { what: "the consumer calls v2", withinMs: 120_000 });
+
+    const printed = await splitEcho(cluster);
+    await sleep(cacheMs + 3_000);
+    const from = called.length;
+    await waitFor(() => called.length >= from + callsCounted, { what: "all calls", withinMs: 300_000 });
+    const toV2 = called.slice(from, from + callsCounted).filter((version) => version === "v2").length;
+    const isNamed = printed.includes(`127.0.0.1 (${protocol}`);
+    console.log(`${name}: v2 got ${toV2} of ${callsCounted} calls. Named by \`split\`: ${isNamed}`);
+
+    const target = ignoresWeights ? 20 : 5;
+    expect(Math.abs((100 * toV2) / callsCounted - target)).toBeLessThanOrEqual(1);
+    expect(isNamed, printed).toBe(protocol !== "xds");
+    expect(printed.includes("80% to v1, 20% to v2"), printed).toBe(isNamed);
+  });
+
+test.for([
+  ["nacos", "with-metadata"],
+  ["nacos", "without-metadata"],
+  ["consul", "with-metadata"],
+  ["consul", "without-metadata"],
+] as const)(
+  "the Go client of %s writes listed instances back %s, and the weights stay",
+  async ([protocol, how], context) => {
+    const command = build(context, `${protocol}/go`);
+    const { cluster, addresses } = await startServers(`${protocol}-listen`);
+    for (const [i, version] of fleet.entries()) {
+      const { port } = await startProvider(version);
+      const response = await (protocol === "nacos"
+        ? fetch(
+            `http://${addresses[0]}/nacos/v1/ns/instance?serviceName=echo&ip=127.0.0.1&port=${port}&weight=2&ephemeral=false&metadata=version=${version}&accessToken=provider`,
+            { method: "POST" },
+          )
+        : fetch(`http://${addresses[0]}/v1/agent/service/register?token=provider`, {
+            method: "PUT",
+            body: JSON.stringify({
+              ID: `a${i}`,
+              Name: "echo",
+              Address: "127.0.0.1",
+              Port: port,
+              Meta: { version },
+              Weights: { Passing: 2, Warning: 1 },
+            }),
+          }));
+      expect(response.status).toBe(200);
+    }
+    await splitEcho(cluster);
+
+    const program = startAs("provider", `${command} rewrite ${how} ${addresses[0]}`);
+    expect(await program.ended(), program.output).toBe(0);
+    const registry = new Registry({ servers: [cluster.member("n1").clientUrl], token: "admin" });
+    onTestFinished(() => registry.close());
+    const { instances } = await registry.discover("echo");
+    expect(
+      instances.map(({ weight, metadata }) => `${metadata["rewritten"]} is ${weight}`).toSorted(),
+    ).toEqual([...Array.from({ length: 4 }, () => "252 is 2"), "53 is 2"]);
+    expect(JSON.stringify(instances)).not.toContain("rollcall-weight");
+  },
+);
