@@ -4,8 +4,8 @@
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** One address has fewer ports than some measurements need connections. */
-const perAddress = 20_000;
+/** The kernel searches long for a free port when an address has few left, as after an earlier run. */
+const perAddress = 2_000;
 
 /** All connections read into this buffer, which avoids the work of Node's streams. */
 const buffer = Buffer.alloc(64 * 1024);
