@@ -13,7 +13,6 @@
  */
 
 import type { ServerResponse } from "node:http";
-import { writeChunk } from "../../../base/net/write-chunk.ts";
 import type { RegistryEvent } from "../../../state/machine/commands.ts";
 import type { EventsSince } from "../../../state/machine/view.ts";
 import type { WatchLimits } from "../../../serving/limits.ts";
@@ -143,7 +142,7 @@ export class WatchStream {
 
   #write(bytes: Buffer): void {
     this.#writes += 1;
-    writeChunk(this.#response, bytes, this.#countFlushed);
+    this.#response.write(bytes, this.#countFlushed);
   }
 
   readonly #countFlushed = (): void => {
