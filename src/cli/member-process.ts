@@ -43,7 +43,6 @@ const startMs = 3_000;
  */
 export function useMemberSettings(afterStart = (): void => {}): void {
   restartWith(flags, { ...environment, ...threads });
-  keepTicksQuick();
   const { setFlagsFromString } = process.getBuiltinModule("node:v8");
   const hasNoEval = process.execArgv.includes(`--${noEval}`);
   // V8 reads this flag when it creates a context. So eval stays forbidden in the one that runs the program.
@@ -53,15 +52,6 @@ export function useMemberSettings(afterStart = (): void => {}): void {
     if (hasNoEval) setFlagsFromString(`--${noEval}`);
     setFlagsFromString(earlyOptimization);
   }, startMs).unref();
-}
-
-/**
- * A collection that finds no pending `process.nextTick` drops the hidden class of its objects. Each later call then takes
- * 2.2 µs instead of 0.6, and Node makes several for each request and each write to a socket. So one object stays.
- */
-function keepTicksQuick(): void {
-  const { executionAsyncResource } = process.getBuiltinModule("node:async_hooks");
-  process.nextTick(() => Reflect.set(process, Symbol("kept tick"), executionAsyncResource()));
 }
 
 /** An agent is mostly idle, and runs on every machine. So it trades speed for memory: `./scripts/bench agent`. */
