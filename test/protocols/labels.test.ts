@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import type { Json } from "../../src/api/types.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
+import { protocolMark } from "../../src/base/lib/reserved.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { instanceToPut } from "../../src/protocols/common/keys/described-instance.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
@@ -63,6 +64,19 @@ test("discovery by version and zone finds the instances of every protocol, and n
   for (const one of found) expect(one).toMatchObject(labels);
   const ofHeader = (await instancesAt(url, "")).find(({ port }) => port === 9);
   expect([ofHeader?.protocol, ofHeader?.metadata]).toEqual(["header", {}]);
+
+  const lists = [
+    `${url}/v1/services/web/instances`,
+    `${url}/eureka/apps`,
+    `${url}/discovery/fetchs?appid=web&status=1`,
+    `${consul}/v1/health/service/web`,
+    `${consul}/v1/agent/services`,
+    `http://127.0.0.1:${nacos.httpPort}/nacos/v1/ns/instance/list?serviceName=web`,
+  ];
+  for (const list of lists) {
+    const text = await (await fetch(list)).text();
+    expect([text.includes(host), text.includes(protocolMark)], list).toEqual([true, false]);
+  }
 });
 
 test("a Consul service reads back as it was registered, and its Locality wins over Meta.zone", async () => {
