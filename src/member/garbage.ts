@@ -22,7 +22,7 @@ export const calm = { busyMs: 100, ticks: 7 };
 /** Another full collection is worth its cost when the process has grown by both since the last one. */
 const growth = { share: 0.2, bytes: 64 * mebibyte };
 
-/** Until the first full collection: about an empty member and that growth. */
+/** Until the first full collection: the 96 MiB of an empty member, and that growth. */
 const firstCollectAtBytes = 160 * mebibyte;
 
 /** A smaller young generation is left alone. */
