@@ -1,7 +1,7 @@
 /** A traffic split in the weights that Nacos, Consul and DNS list. */
 
 import { Resolver } from "node:dns/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { finish } from "../../src/base/lib/steps.ts";
 import { scaleFor, splitOf } from "../../src/protocols/common/split-weights.ts";
 import { fromConsul } from "../../src/protocols/consul/copies.ts";
@@ -230,6 +230,17 @@ test.each([
     expect(await write({ ...Weights, Passing: 7 })).toEqual({ Passing: 7, Warning: 2 });
   },
 );
+
+test("a Consul registration that repeats empty weights does not read the other instances", async () => {
+  const { core, addToConsul, split } = await serveWeb();
+  // Go's client sends this to the catalog for a service without weights.
+  const empty = { Passing: 0, Warning: 0 };
+  await addToConsul(empty);
+  await split({ v2: 5 });
+  const instances = vi.spyOn(core.own.view, "instances");
+  await addToConsul(empty);
+  expect(instances).not.toHaveBeenCalledWith("default", "web");
+});
 
 test.each(["consul", "nacos"])(
   "a link that reads a split service through %s copies the stored weights",

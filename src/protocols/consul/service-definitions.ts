@@ -70,7 +70,8 @@ export function withStoredWeights(
   const { Weights, Meta } = given;
   if (present === null || !Weights) return given;
   const stored = { Passing: present.declared.weight, Warning: factsOf(present).warningWeight ?? 1 };
-  if (Weights.Passing === stored.Passing && Weights.Warning === stored.Warning) return given;
+  const written = Weights.Passing + Weights.Warning > 0 ? Weights : { Passing: 1, Warning: 1 };
+  if (written.Passing === stored.Passing && written.Warning === stored.Warning) return given;
   const scales = listedScales(registry, present, Meta, {
     listsOf: ({ tags }) => tags,
     weightOf: ({ weight }) => weight,
