@@ -242,6 +242,20 @@ test("a Consul registration that repeats empty weights does not read the other i
   expect(instances).not.toHaveBeenCalledWith("default", "web");
 });
 
+test("a Nacos registration under an updated weight does not read the other instances", async () => {
+  const { ask, connect, core, split } = await serveWeb();
+  const address = { serviceName: "web", ip: host, port: "4", metadata: "version=v2" };
+  await ask("POST", "ns/instance", { ...address, weight: "1" });
+  await ask("PUT", "ns/instance", { ...address, weight: "3" });
+  await split({ v2: 5 });
+  const instances = vi.spyOn(core.own.view, "instances");
+  await ask("POST", "ns/instance", { ...address, weight: "1" });
+  const instance = { ip: host, port: 4, weight: 1, metadata: { version: "v2" } };
+  await connect().ask("InstanceRequest", { serviceName: "web", type: "registerInstance", instance });
+  expect(instances).not.toHaveBeenCalledWith("default", "web");
+  expect((await ask("GET", `ns/instance?serviceName=web&ip=${host}&port=4`)).json["weight"]).toBe(3);
+});
+
 test.each(["consul", "nacos"])(
   "a link that reads a split service through %s copies the stored weights",
   async (protocol) => {

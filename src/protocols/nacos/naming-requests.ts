@@ -4,11 +4,11 @@ import { z } from "zod";
 import { policies } from "../../serving/policy.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { leaseMs } from "./client.ts";
-import { declarationOf, givenInstance, idOf, withStoredWeight } from "./instances.ts";
+import { declarationOf, givenInstance, idOf } from "./instances.ts";
 import { defaultGroup, namespaceOf, placeOf, registryPlace, type Place } from "./names.ts";
 import { pageOf } from "./parameters.ts";
 import { successOf, longSuccessOf, optionalFlag as flag, optionalText as text } from "./payload.ts";
-import { deregisterUnlessConnected, registerPersistent } from "./registrations.ts";
+import { asRegistered, deregisterUnlessConnected, registerPersistent } from "./registrations.ts";
 import { requestType, type RequestContext, type RequestType } from "./request-type.ts";
 import { currentList, withLongHosts } from "./service-info.ts";
 import { servicesOf } from "./services.ts";
@@ -49,7 +49,7 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
       // Whatever the client had in this service, it now has this instance, or none.
       const declared =
         type === "registerInstance"
-          ? [declarationOf(withStoredWeight(caller.view, present, instance), leaseMs)]
+          ? [declarationOf(asRegistered(caller.view, present, instance), leaseMs)]
           : [];
       await client.provide(caller, place, declared);
       return successOf("InstanceResponse", { type });

@@ -15,6 +15,7 @@ import {
   type InstanceKey,
 } from "../../state/registry/model.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
+import type { MachineView } from "../../state/machine/view.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
 import { probeDefaults, serviceCheckId } from "../../state/registry/checks.ts";
 import type { Caller } from "../../serving/contract.ts";
@@ -69,6 +70,16 @@ export function register(
   });
 }
 
+/** `withStoredWeight` for a registration. The weight of an update replaces the given one, so no list is read for it. */
+export function asRegistered(
+  registry: MachineView,
+  present: Instance | null,
+  given: GivenInstance,
+): GivenInstance {
+  const isUpdated = present !== null && updateOf(present.declared)?.weight !== undefined;
+  return isUpdated ? given : withStoredWeight(registry, present, given);
+}
+
 /** Without heartbeats, the instance becomes unhealthy first, and is removed later. */
 export async function registerWithHeartbeats(
   caller: Caller,
@@ -76,7 +87,7 @@ export async function registerWithHeartbeats(
   given: GivenInstance,
 ): Promise<void> {
   await register(caller, key, (present, updated) => {
-    const meant = withStoredWeight(caller.view, present, given);
+    const meant = asRegistered(caller.view, present, given);
     const declared = updated(declarationOf(meant, registryLimits.ttlMsDefault));
     const { ttlMs, keepDownMs } = heartbeatLease(declared);
     return {
@@ -119,7 +130,7 @@ export async function registerPersistent(
   // The checker may have been changed at another member.
   await caller.read({ consistency: "linearizable" });
   await register(caller, key, (present, updated) => {
-    const meant = withStoredWeight(caller.view, present, { ...given, healthy: true });
+    const meant = asRegistered(caller.view, present, { ...given, healthy: true });
     const declared = updated(declarationOf(meant, registryLimits.ttlMsDefault));
     return persistent(caller, key, withProtocol("nacos", declared), given.healthy ?? true);
   });
