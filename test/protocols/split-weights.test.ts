@@ -256,6 +256,25 @@ test("a Nacos registration under an updated weight does not read the other insta
   expect((await ask("GET", `ns/instance?serviceName=web&ip=${host}&port=4`)).json["weight"]).toBe(3);
 });
 
+test("a new version at the same address gets its own weight, even if the old version was listed with it", async () => {
+  const { ask, consulUrl, put, nacos, split } = await serveWeb();
+  const deploy = async (version: string, weight: number): Promise<void> => {
+    const instance = { ip: host, port: "4", weight: String(weight), metadata: `version=${version}` };
+    await ask("POST", "ns/instance", { serviceName: "web", ...instance });
+    const service = { ID: "b", Name: "web", Address: host, Port: 5, Meta: { version } };
+    await put(`${consulUrl}/agent/service/register`, {
+      ...service,
+      Weights: { Passing: weight, Warning: 1 },
+    });
+  };
+  await deploy("v2", 6);
+  await split({ v1: 100 });
+  expect(weightsOf(await nacos())).toEqual([255, 255, 255, 0, 0]);
+  await deploy("v1", 0);
+  await split({});
+  expect(weightsOf(await nacos())).toEqual([1, 1, 1, 0, 0]);
+});
+
 test.each(["consul", "nacos"])(
   "a link that reads a split service through %s copies the stored weights",
   async (protocol) => {

@@ -114,8 +114,8 @@ interface Listing {
 
 /**
  * How the lists scale the weights of this instance now, to recognise a write-back that lacks the mark. Empty if the
- * `written` metadata has the mark, or the service has no split. An instance that is not up is also scaled as if it were,
- * because a script that has disabled it enables it with the weight that it read before.
+ * `written` metadata has the mark or another version, or the service has no split. An instance that is not up is also
+ * scaled as if it were, because a script that has disabled it enables it with the weight that it read before.
  */
 export function listedScales(
   registry: MachineView,
@@ -126,6 +126,8 @@ export function listedScales(
   const split = splitOf(registry, [instance]);
   if (split.length === 0 || written?.[scaledMark] !== undefined) return [];
   const own = effective(instance);
+  const version = written?.["version"];
+  if (version && version !== versionOf(own)) return [];
   const weighted = (shown: Declaration): Weighted => ({ version: versionOf(shown), weight: weightOf(shown) });
   const others = registry
     .instances(instance.namespace, instance.service)
