@@ -100,6 +100,7 @@ const everyday: Groups = {
   },
   "Instances and their traffic:": {
     register: { summary: "registers an instance", load: () => import("./commands/register.ts") },
+    renew: { summary: "renews the lease of an instance", load: () => import("./commands/renew.ts") },
     run: {
       summary: "runs a program, and keeps it registered",
       ignores: ["output"],
@@ -300,9 +301,8 @@ const otherNames = new Map(
     maintenance: "drain --host HOST",
     canary: "split",
     traffic: "split",
-    renew: "register --keep, or run",
-    heartbeat: "register --keep, or run",
-    keepalive: "register --keep, or run",
+    heartbeat: "renew, register --keep, or run",
+    keepalive: "renew, register --keep, or run",
     discover: "instances SERVICE",
     lookup: "instances SERVICE",
     resolve: "instances SERVICE",

@@ -214,6 +214,21 @@ test("an unknown service is told, with the one that was probably meant", async (
   }
 });
 
+test("renew gives an instance its whole TTL again, and fails for one that is gone or has no lease", async () => {
+  const { url } = await servedMember();
+  await rollcall("register", "web", "a1", ...address, "--ttl", "10m", "-s", url);
+  await rollcall("register", "db", "main", ...address, "--check", "tcp", "-s", url);
+  expect(await rollcall("renew", "web/a1", "-s", url)).toMatchObject({
+    status: 0,
+    printed: "web/a1 renewed for 10m.\n",
+  });
+  expect(await rollcall("renew", "web/a2", "-s", url)).toMatchObject({ status: 3, printed: "" });
+  expect(await rollcall("renew", "db/main", "-s", url)).toMatchObject({
+    status: 4,
+    noted: "rollcall: db/main has no lease to renew. It stays until it is deregistered.\n",
+  });
+});
+
 test("who deregisters a living instance is told that it comes back, and what to do instead", async () => {
   const { url } = await servedMember();
   await rollcall("register", "web", "a1", ...address, "-s", url);
@@ -467,7 +482,7 @@ test.each([
   [["statsu"], /Did you mean status\?/],
   [["--sever", "x", "status"], /there is no option --sever. Did you mean --server\?/],
   [["wait"], /'ready\|leader'\nIts arguments and options: \.\/scripts\/rollcall help wait/],
-  [["renew"], /Did you mean register --keep, or run\?/],
+  [["heartbeat"], /Did you mean renew, register --keep, or run\?/],
   [["discover", "web"], /Did you mean instances SERVICE\?/],
   [["uncordon"], /Did you mean undrain\?/],
   [["constructor"], /there is no command constructor; \.\/scripts\/rollcall --help/],

@@ -109,6 +109,7 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
       }),
     ],
   ],
+  renew: [[["web", "a1"], schemas.renewed]],
   drain: [[["web", "a1"], schemas.drained]],
   undrain: [[["web", "a1"], schemas.changedInstance]],
   override: [

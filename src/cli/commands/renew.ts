@@ -1,0 +1,34 @@
+import type { Command } from "commander";
+import type { Json } from "../../api/types.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { writeInstance } from "../../base/lib/written-names.ts";
+import { instancePath } from "../../client/paths.ts";
+import { contextOf } from "../context.ts";
+import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
+import { existingInstance } from "../registry.ts";
+
+export function define(command: Command): void {
+  addInstanceArguments(command)
+    .addHelpText("after", help)
+    .action(async (first: string | undefined, second: string | undefined) => {
+      const context = contextOf(command);
+      const { api, namespace } = context;
+      const name = { namespace, ...namedInstance(command, first, second) };
+      const written = writeInstance(name);
+      const response = await api.write<Json<"renewed">>("POST", `${instancePath(name)}/renew`);
+      // Read afterwards, because only then has the member certainly caught up with the registration.
+      if ((await existingInstance(api, name)).heartbeats === false)
+        throw new CommandFailure(
+          exitCodes.conflict,
+          `${written} has no lease to renew. It stays until it is deregistered.`,
+        );
+      context.printDone(`${written} renewed for ${timeInWords(response.ttlMs)}.`, response, [written]);
+    });
+}
+
+const help = `
+The lease then lasts for another TTL. An instance that has expired must register again: the exit status is 3.
+To keep renewing, use register --keep or run.
+  ${rollcall} renew web/a1`;
