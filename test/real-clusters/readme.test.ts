@@ -7,9 +7,10 @@
  * - `start`: in the background, with other ports and another data folder.
  * - `try`: line by line against that cluster. The next block is the output. Numbers, times and the leader may
  *   differ.
+ * - `checkout`, `job`: the README's first screen. The first runs in the background, like `start`.
+ * - `restarted`: after that page's cluster was stopped and started again.
  * - `example`: each line in the background. The next block begins like the output of the last line.
  * - `gateways`: not here, but in gateways-page.test.ts.
- * - `checkout`: not here. start.test.ts runs ./scripts/start.
  * - `trial`: not here. scripts/docker/try runs the same block of the page on deployment.
  * - `install`, `archive`: not here. installed.test.ts builds and installs the package and the archive.
  * - `develop`: not run, because it would run this test. Everything that it names must exist.
@@ -40,10 +41,8 @@ interface Block {
 }
 
 /** All fenced blocks with commands, and the output that they are said to have. */
-function blocks(): readonly Block[] {
-  const fences = [
-    ...`${gettingStarted}\n${readme}\n${exampleReadme}`.matchAll(/^```(\w*)(?: (\w+))?\n(.*?)^```$/gms),
-  ];
+function blocks(pages = `${gettingStarted}\n${readme}\n${exampleReadme}`): readonly Block[] {
+  const fences = [...pages.matchAll(/^```(\w*)(?: (\w+))?\n(.*?)^```$/gms)];
   return fences.flatMap(([, language, kind = "", body = ""], i) => {
     if (language !== "sh") return [];
     const [, next, , shown = ""] = fences[i + 1] ?? [];
@@ -55,7 +54,7 @@ function blocks(): readonly Block[] {
   });
 }
 
-const ofKind = (kind: string): readonly Block[] => blocks().filter((block) => block.kind === kind);
+const ofKind = (kind: string, page?: string): readonly Block[] => blocks(page).filter((block) => block.kind === kind);
 
 /** The output without everything that differs from run to run, or between a terminal and a pipe. */
 function shape(output: string): string[] {
@@ -78,9 +77,8 @@ function shape(output: string): string[] {
 
 test("every block of commands says how it is run", () => {
   const kinds = new Set(blocks().map(({ kind }) => kind));
-  expect(kinds).toEqual(
-    new Set(["checkout", "trial", "install", "archive", "start", "try", "gateways", "example", "develop"]),
-  );
+  const runHere = ["checkout", "job", "restarted", "start", "try", "example"];
+  expect(kinds).toEqual(new Set([...runHere, "trial", "install", "archive", "gateways", "develop"]));
 });
 
 test("the README starts the containers with the command that is tried on the page on deployment", () => {
@@ -88,38 +86,70 @@ test("the README starts the containers with the command that is tried on the pag
   expect(deployment).toContain(`\`\`\`sh trial\n${ofKind("trial")[0]!.commands.join("\n")}\n\`\`\``);
 });
 
-test("what the README has people try does what it shows", async (context) => {
-  needs(context, "curl");
+/** Runs the command that starts a page's cluster, on other ports and with another data folder. */
+async function clusterOf({ commands }: Block) {
   const base = await freePortRun([1, 2, 3, 101, 102, 103]);
   const data = mkdtempSync(join(tmpdir(), "rollcall-readme-"));
   onTestFinished(() => rmSync(data, { recursive: true, force: true }));
   const urls = [1, 2, 3].map((i) => `http://127.0.0.1:${base + i}`);
-
-  const [start] = ofKind("start");
-  const cluster = new ShellProcess(`${start?.commands.join("\n")} --port ${base} --data ${data}`);
-  await cluster.printed("Ctrl-C stops all members");
-  const shown = shape(start?.output ?? "").filter((line) => !line.includes("Data in"));
-  expect(shown).toHaveLength(3);
-  expect(shape(cluster.output)).toEqual(expect.arrayContaining(shown));
-
-  const leaderPid = /leader +pid (\d+)/.exec(cluster.output)?.[1] ?? "";
-  const here = (command: string): string =>
-    command
+  const start = async (): Promise<ShellProcess> => {
+    const started = new ShellProcess(`${commands.join("\n")} --port ${base} --data ${data}`);
+    await started.printed("Ctrl-C stops all members");
+    return started;
+  };
+  const terminal = await start();
+  const leaderPid = /leader +pid (\d+)/.exec(terminal.output)?.[1] ?? "";
+  const run = async (command: string): Promise<string> => {
+    const here = command
       .replaceAll(/127\.0\.0\.1:740(\d)/g, (_, i: string) => `127.0.0.1:${base + Number(i)}`)
-      .replace(/^kill -9 \d+$/, `kill -9 ${leaderPid}`);
+      .replace(/^kill -9 \w+$/, `kill -9 ${leaderPid}`);
+    const env = { ...process.env, ROLLCALL_SERVER: urls.join(",") };
+    const { stdout } = await promisify(execFile)("bash", ["-ec", here], { cwd: root, env });
+    return `${stdout.trimEnd()}\n`;
+  };
+  const restart = async (): Promise<void> => {
+    terminal.signal("SIGINT");
+    await terminal.ended();
+    await start();
+  };
+  return { urls, terminal, run, restart };
+}
+
+test("the README's first screen registers, renews and discovers, through a dead leader and a restart", async (context) => {
+  needs(context, "curl");
+  const { run, restart } = await clusterOf(ofKind("checkout")[0]!);
+  const [register, renew, discover, kill, renewAgain] = ofKind("job").flatMap(({ commands }) => commands);
+  expect(JSON.parse(await run(register!))).toMatchObject({ created: true });
+  expect(JSON.parse(await run(renew!))).toMatchObject({ ttlMs: 600_000 });
+  // A default read may be a heartbeat behind.
+  await expect
+    .poll(async () => JSON.parse(await run(discover!)) as unknown)
+    .toMatchObject({ instances: [{ id: "a1" }] });
+  await run(kill!);
+  expect(await run(renewAgain!)).toBe("web/a1 renewed for 10m.\n");
+  await restart();
+  expect(await run(ofKind("restarted", readme)[0]!.commands[0]!)).toMatch(/^a1\t127\.0\.0\.1:3000\tup\t/m);
+});
+
+test("what Getting started has people try does what it shows", async (context) => {
+  needs(context, "curl");
+  const start = ofKind("start")[0]!;
+  const { urls, terminal, run, restart } = await clusterOf(start);
+  const shown = shape(start.output).filter((line) => !line.includes("Data in"));
+  expect(shown).toHaveLength(3);
+  expect(shape(terminal.output)).toEqual(expect.arrayContaining(shown));
+
   expect(ofKind("try").length).toBeGreaterThanOrEqual(2);
   for (const { commands, output } of ofKind("try")) {
-    const run = async (command: string): Promise<string> => {
-      const env = { ...process.env, ROLLCALL_SERVER: urls.join(",") };
-      const { stdout } = await promisify(execFile)("bash", ["-ec", here(command)], { cwd: root, env });
-      return `${stdout.trimEnd()}\n`;
-    };
     let printed = "";
     for (const command of commands.slice(0, -1)) printed += await run(command);
     // The last command may be the status, which for a while also tells of a machine that stalled.
     await expect.poll(async () => shape(printed + (await run(commands.at(-1)!)))).toEqual(shape(output));
   }
-  await cluster.printed("became leader term=");
+  await terminal.printed("became leader term=");
+  await restart();
+  const restarted = ofKind("restarted", gettingStarted)[0]!;
+  expect(await run(restarted.commands[0]!)).toBe(restarted.output);
 
   const [example] = ofKind("example");
   const programs =
@@ -154,10 +184,9 @@ test("what the other commands name is there", () => {
   );
 });
 
-test("the program in the README and the manual is the one that the client's README begins with, which is tried there", () => {
+test("the program in the manual is the one that the client's README begins with, which is tried there", () => {
   const program = (text: string): string => /^```ts\n(.*?)^```$/ms.exec(text)?.[1] ?? "";
-  expect(program(readme)).not.toBe("");
   const tried = program(readFileSync(join(root, "src/client/README.md"), "utf8"));
-  expect(program(readme)).toBe(tried);
+  expect(tried).not.toBe("");
   expect(program(readFileSync(join(root, "src/manual/node-client.md"), "utf8"))).toBe(tried);
 });
