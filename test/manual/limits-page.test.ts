@@ -1,4 +1,4 @@
-// Makes src/manual/limits.md from the constants that enforce the limits: npm run unit -- limits-page --update
+// Makes src/manual/limits.md and src/BOUNDS.md from the constants that enforce the limits: npm run unit -- limits-page --update
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
@@ -222,9 +222,9 @@ const local = [
 ];
 
 const totals = [
-  "## What a member keeps",
+  "# What a member keeps",
   `Except for unread HTTP responses, everything has a total bound, or stops growing when the
-[memory guard](operations.md#memory) finds a voter full. The data in the first table is the same on all members, and is in
+[memory guard](manual/operations.md#memory) finds a voter full. The data in the first table is the same on all members, and is in
 each backup.`,
   ...[replicated, local].map((rows) =>
     table(
@@ -251,9 +251,13 @@ test("src/manual/limits.md has the limits that the code enforces", async () => {
       "| Option | Default |",
       adjustable.map((name) => [`\`--${flagOf(name)}\``, options[name].shownDefault]),
     ),
-    ...totals,
   ];
   await expect(`${page.join("\n\n")}\n`).toMatchFileSnapshot("../../src/manual/limits.md");
+});
+
+test("src/BOUNDS.md has the bounds of what a member keeps", async () => {
+  const page = totals.join("\n\n").replaceAll("](#", "](manual/limits.md#");
+  await expect(`${page}\n`).toMatchFileSnapshot("../../src/BOUNDS.md");
 });
 
 /** Written and deleted keys are two kinds. The index of repeats has both texts of an entry again, and the person's id. */

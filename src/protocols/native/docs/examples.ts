@@ -101,7 +101,7 @@ const member = {
   lastContactMs: 0,
   matchIndex: 810,
   appliedIndex: 810,
-  version: "1.0.0",
+  version: "1.1.0",
   diskWriteMs: 0.9,
   eventLoopLagMs: 0,
   peerTls: { mode: "plain" as const, reached: [] },
