@@ -54,7 +54,8 @@ function blocks(pages = `${gettingStarted}\n${readme}\n${exampleReadme}`): reado
   });
 }
 
-const ofKind = (kind: string, page?: string): readonly Block[] => blocks(page).filter((block) => block.kind === kind);
+const ofKind = (kind: string, page?: string): readonly Block[] =>
+  blocks(page).filter((block) => block.kind === kind);
 
 /** The output without everything that differs from run to run, or between a terminal and a pipe. */
 function shape(output: string): string[] {
