@@ -147,6 +147,16 @@ export const administrationKinds = [
   "recordAction",
 ] as const satisfies readonly AdministrationCommand["kind"][];
 
+const kindSet = new Set<string>(administrationKinds);
+
+export function isAdministrationKind(kind: string): kind is AdministrationCommand["kind"] {
+  return kindSet.has(kind);
+}
+
+export function isAdministration(command: { readonly kind: string }): command is AdministrationCommand {
+  return isAdministrationKind(command.kind);
+}
+
 export type AdministrationSuccess = {
   [Kind in AdministrationCommand["kind"]]: { readonly ok: true; readonly kind: Kind };
 }[AdministrationCommand["kind"]];

@@ -40,6 +40,7 @@ import { ServiceChange } from "../registry/data/service-change.ts";
 import { applySetSettings } from "../registry/apply/settings.ts";
 import { commandVersion, isInForce } from "../common/versions.ts";
 import { applyAdministration } from "../administration/apply.ts";
+import { isAdministration, type AdministrationCommand } from "../administration/commands.ts";
 import {
   actionOf,
   actionOnInstance,
@@ -185,6 +186,7 @@ function actionsOf(
 }
 
 function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrites>): CommandResult {
+  if (isAdministration(command)) return administer(context, command);
   switch (command.kind) {
     case "register":
     case "renewOne":
@@ -221,34 +223,27 @@ function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrite
       return applyRenewLease(context, command);
     case "revokeLease":
       return applyRevokeLease(context, command);
-    case "addToken":
-    case "rotateToken":
-    case "changeToken":
-    case "removeToken":
-    case "addLogin":
-    case "endLogins":
-    case "expireLogins":
-    case "renewLogins":
-    case "setAnonymous":
-    case "setQuota":
-    case "recordAction": {
-      const { machine, state, envelope } = context;
-      const { commandVersion } = state.counters;
-      const result = applyAdministration(
-        {
-          tokens: machine.tokens,
-          logins: machine.logins,
-          quotas: state.quotas,
-          at: envelope.at,
-          commandVersion,
-        },
-        command,
-      );
-      if (result.ok && command.kind === "removeToken")
-        state.removedServices.forgetAll(({ owner }) => owner === command.name);
-      return result;
-    }
   }
+}
+
+function administer(
+  { machine, state, envelope }: EntryContext,
+  command: AdministrationCommand,
+): CommandResult {
+  const { commandVersion } = state.counters;
+  const result = applyAdministration(
+    {
+      tokens: machine.tokens,
+      logins: machine.logins,
+      quotas: state.quotas,
+      at: envelope.at,
+      commandVersion,
+    },
+    command,
+  );
+  if (result.ok && command.kind === "removeToken")
+    state.removedServices.forgetAll(({ owner }) => owner === command.name);
+  return result;
 }
 
 function applyToInstance(context: KeyspaceContext, command: InstanceCommand): RegistryResult {

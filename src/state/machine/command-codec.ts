@@ -65,7 +65,7 @@ import {
   readAdministration,
   readPerson,
 } from "../administration/codec.ts";
-import { administrationKinds } from "../administration/commands.ts";
+import { administrationKinds, isAdministration } from "../administration/commands.ts";
 
 /**
  * The log or the state holds something that this release does not know. Skipping it would make this member differ
@@ -212,6 +212,7 @@ export function commandToArray(command: Command): unknown[] {
 }
 
 function commandFields(command: Command): readonly unknown[] {
+  if (isAdministration(command)) return administrationFields(command);
   switch (command.kind) {
     case "register":
       return [
@@ -294,18 +295,6 @@ function commandFields(command: Command): readonly unknown[] {
       return transactionFields(command);
     case "nodeWrites":
       return nodeWritesFields(command);
-    case "addToken":
-    case "rotateToken":
-    case "changeToken":
-    case "removeToken":
-    case "addLogin":
-    case "endLogins":
-    case "expireLogins":
-    case "renewLogins":
-    case "setAnonymous":
-    case "setQuota":
-    case "recordAction":
-      return administrationFields(command);
     case "grantLease":
       return leaseFields(command);
     case "renewLease":

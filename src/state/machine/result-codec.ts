@@ -10,7 +10,7 @@ import type { Failure } from "../common/failure.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { operationResultFields, readOperationResults } from "../keyspace/codec.ts";
 import { readSettings, readWholeInstance, settingsFields, wholeInstanceFields } from "../registry/codec.ts";
-import { administrationKinds } from "../administration/commands.ts";
+import { administrationKinds, isAdministrationKind } from "../administration/commands.ts";
 
 const failureCodes = [
   "not_registered",
@@ -54,6 +54,7 @@ export function resultToArray(result: CommandResult): unknown[] {
 }
 
 function successFields(result: Success): readonly unknown[] {
+  if (isAdministrationKind(result.kind)) return [];
   switch (result.kind) {
     case "register":
       return [wholeInstanceFields(result.instance), result.revision, result.created, result.changed];
@@ -75,17 +76,6 @@ function successFields(result: Success): readonly unknown[] {
     }
     case "noteTrouble":
     case "changeHolds":
-    case "addToken":
-    case "rotateToken":
-    case "changeToken":
-    case "removeToken":
-    case "addLogin":
-    case "endLogins":
-    case "expireLogins":
-    case "renewLogins":
-    case "setAnonymous":
-    case "setQuota":
-    case "recordAction":
       return [];
     case "nodeWrites":
       return [result.results.map(resultToArray)];
@@ -123,6 +113,7 @@ function readFailure(fields: FieldReader): Failure {
 
 function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
   const ok = true;
+  if (isAdministrationKind(kind)) return { ok, kind };
   switch (kind) {
     case "register": {
       const instance = fields.nested("instance", readWholeInstance);
@@ -158,17 +149,6 @@ function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
       };
     case "noteTrouble":
     case "changeHolds":
-    case "addToken":
-    case "rotateToken":
-    case "changeToken":
-    case "removeToken":
-    case "addLogin":
-    case "endLogins":
-    case "expireLogins":
-    case "renewLogins":
-    case "setAnonymous":
-    case "setQuota":
-    case "recordAction":
       return { ok, kind };
     case "nodeWrites": {
       const results = fields.list("results", (item) => item.nested("result", readResult));
