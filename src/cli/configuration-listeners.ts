@@ -1,6 +1,7 @@
 /** Who has which version of a configuration: `configurations listeners`, and the wait of `configurations put`. */
 
 import { setTimeout } from "node:timers/promises";
+import { backoffMs } from "../base/lib/backoff.ts";
 import {
   configurationPath,
   listenersInWords,
@@ -15,7 +16,7 @@ import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { note } from "./output.ts";
 
 /** Each request goes to every member, so the pauses grow. */
-const pausesMs = { first: 50, max: 500 };
+const pauseBounds = { firstMs: 50, maxMs: 500 };
 const namedMax = 10;
 
 function listenersOf(
@@ -64,7 +65,7 @@ export async function awaitListeners(
 ): Promise<ListenerList> {
   const published = `${name.group}/${name.dataId} was published`;
   const endMs = performance.now() + waitMs;
-  for (let pauseMs = pausesMs.first; ; pauseMs = Math.min(2 * pauseMs, pausesMs.max)) {
+  for (let attempts = 1; ; attempts += 1) {
     const found = await listenersOf(context, name, namedMax).catch((error: unknown) => {
       if (error instanceof CommandFailure) return error;
       throw error;
@@ -78,7 +79,7 @@ export async function awaitListeners(
     else if (found.allCurrent === true) return found;
     else if (leftMs <= 0)
       throw failure(`${published}, but the wait of ${timeInWords(waitMs)} is over. ${lateInWords(found)}`);
-    await setTimeout(Math.min(pauseMs, leftMs));
+    await setTimeout(Math.min(backoffMs(attempts, pauseBounds), leftMs));
   }
 }
 

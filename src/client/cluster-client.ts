@@ -5,7 +5,7 @@
  * attempt is the same request with the same idempotency key, so a write whose outcome was unknown takes effect once.
  */
 
-import { fullJitter } from "./backoff.ts";
+import { fullJitter } from "../base/lib/backoff.ts";
 import { sleep, type Clock } from "./clock.ts";
 import { errorFromResponse, RegistryError } from "./errors.ts";
 import type { Members } from "./members.ts";

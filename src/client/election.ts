@@ -8,7 +8,7 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { fullJitter } from "./backoff.ts";
+import { fullJitter } from "../base/lib/backoff.ts";
 import { untilFree } from "./claim.ts";
 import { sleep } from "./clock.ts";
 import type { ClusterClient } from "./cluster-client.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { TrafficSplit } from "../base/lib/traffic-split.ts";
-import { fullJitter } from "./backoff.ts";
+import { fullJitter } from "../base/lib/backoff.ts";
 import { sleep, type Cancel } from "./clock.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { RegistryError } from "./errors.ts";

@@ -3,10 +3,10 @@
  * reads its own writes there. When that one fails, it is left alone for a while.
  */
 
+import { backoffMs } from "../base/lib/backoff.ts";
 import type { Clock } from "./clock.ts";
 
-const firstRestMs = 500;
-const maxRestMs = 8_000;
+const restBounds = { firstMs: 500, maxMs: 8_000 };
 
 const nobody: ReadonlySet<string> = new Set();
 
@@ -55,9 +55,8 @@ export class Members {
 
   failed(url: string): void {
     const member = this.#find(url);
-    const rest = Math.min(maxRestMs, firstRestMs * 2 ** Math.min(member.failures, 10));
     member.failures += 1;
-    member.restsUntil = this.#clock.now() + rest;
+    member.restsUntil = this.#clock.now() + backoffMs(member.failures, restBounds);
   }
 
   succeeded(url: string): void {

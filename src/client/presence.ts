@@ -6,7 +6,7 @@
  * stays listed longer after a crash.
  */
 
-import { fullJitter } from "./backoff.ts";
+import { fullJitter } from "../base/lib/backoff.ts";
 import { sleep } from "./clock.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { namedNamespace, type InstanceName } from "./paths.ts";

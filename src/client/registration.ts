@@ -16,7 +16,7 @@ import { randomUUID } from "node:crypto";
 import { awaitPolls } from "./await-polls.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { EventEmitter, once } from "node:events";
-import { fullJitter } from "./backoff.ts";
+import { fullJitter } from "../base/lib/backoff.ts";
 import { sleep } from "./clock.ts";
 import { untilFree } from "./claim.ts";
 import type { Answer, ClusterClient } from "./cluster-client.ts";

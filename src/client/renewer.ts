@@ -4,7 +4,7 @@
  * It keeps no state of a lease: it passes the response on to the owner, and tries again soon when there was none.
  */
 
-import { fullJitter } from "./backoff.ts";
+import { fullJitter } from "../base/lib/backoff.ts";
 import type { Answer, Call } from "./cluster-client.ts";
 import type { Cancel, Clock } from "./clock.ts";
 import { RegistryError } from "./errors.ts";

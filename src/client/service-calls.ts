@@ -4,7 +4,7 @@
  */
 
 import { errorOf, isGood, RunningAttempt, type Callee, type Result, type ServiceRequest } from "./attempt.ts";
-import { fullJitter } from "./backoff.ts";
+import { fullJitter } from "../base/lib/backoff.ts";
 import { sleep } from "./clock.ts";
 import type { RegistryError } from "./errors.ts";
 import type { PickRequest } from "./policies.ts";

@@ -6,6 +6,7 @@
  * registration describes it.
  */
 
+import { backoffMs } from "../base/lib/backoff.ts";
 import { hostAndPort } from "../base/lib/host-and-port.ts";
 import type { Instance } from "./types.ts";
 
@@ -20,8 +21,7 @@ const latencyMemoryMs = 10_000;
 /** How much the newest request counts in the failure rate: four failures in a row make more than half. */
 const newestShare = 0.2;
 const failureRateMax = 0.5;
-const firstEjectionMs = 1_000;
-const maxEjectionMs = 30_000;
+const ejectionBounds = { firstMs: 1_000, maxMs: 30_000 };
 /** A target that has just been listed begins with this share of its weight. */
 const coldShare = 0.1;
 
@@ -99,8 +99,8 @@ export class Target {
 
   /** Leaves it out for 1 s, then for 2 s, up to 30 s. Returns for how long. */
   eject(now: number): number {
-    const forMs = Math.min(maxEjectionMs, firstEjectionMs * 2 ** Math.min(this.#ejections, 10));
     this.#ejections += 1;
+    const forMs = backoffMs(this.#ejections, ejectionBounds);
     // The next request decides: one more failure ejects it again.
     this.#failureRate = failureRateMax;
     this.ejectedUntil = now + forMs;

@@ -4,7 +4,7 @@
  * order.
  */
 
-import { fullJitter } from "./backoff.ts";
+import { fullJitter } from "../base/lib/backoff.ts";
 import { sleep } from "./clock.ts";
 import { behindMsMax, sourceOf, type ClusterClient } from "./cluster-client.ts";
 import { errorFromResponse, RegistryError } from "./errors.ts";

@@ -10,6 +10,7 @@
 import type { Cluster, Json, RecentEvent, ServiceSettings } from "../api/types.ts";
 import { servicePath, servicesPath } from "../client/paths.ts";
 import { parseGrants, type Grant } from "../base/lib/access-token.ts";
+import { backoffMs } from "../base/lib/backoff.ts";
 import { ApiError, ask, send } from "./api.ts";
 import { WatchedRegistry, type Departure } from "./registry.ts";
 
@@ -19,7 +20,7 @@ import { WatchedRegistry, type Departure } from "./registry.ts";
 const silentMsMax = 7_000;
 const clusterEveryMs = 2_000;
 const readOnceMs = 30_000;
-const reconnectMs = { first: 300, max: 3_000 };
+const reconnectBounds = { firstMs: 300, maxMs: 3_000 };
 
 export type Access = Omit<Json<"caller">, "grants" | "rights"> & { readonly grants: readonly Grant[] };
 
@@ -89,18 +90,18 @@ export class Live {
   }
 
   async #watch(): Promise<void> {
-    let waitMs = reconnectMs.first;
+    let failures = 0;
     while (!this.#isOver) {
       await becomesVisible();
       try {
         this.access ??= await whoAmI();
         if (!this.mayReadIn(this.namespace)) return this.#onChange();
-        await this.#readStream(() => (waitMs = reconnectMs.first));
+        await this.#readStream(() => (failures = 0));
       } catch (error) {
         this.#failed(error);
       }
-      await pause(waitMs);
-      waitMs = Math.min(waitMs * 2, reconnectMs.max);
+      failures += 1;
+      await pause(backoffMs(failures, reconnectBounds));
     }
   }
 

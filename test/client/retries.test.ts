@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { fullJitter } from "../../src/client/backoff.ts";
+import { fullJitter } from "../../src/base/lib/backoff.ts";
 import { Members } from "../../src/client/members.ts";
 import { RetryBudget } from "../../src/client/retry-budget.ts";
 import { HandClock } from "../support/hand-clock.ts";

@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs, equalJitter } from "../../base/lib/backoff.ts";
 import { agentTtlMs, type Inventory } from "../../base/lib/agent-protocol.ts";
 import { RollcallError, type ErrorCode } from "../../base/lib/errors.ts";
 import type { Logger } from "../../base/observability/logger.ts";
@@ -13,7 +14,6 @@ import type { NodeState } from "./node-state.ts";
 import { Proposals } from "./proposals.ts";
 import { amendmentJson, registrationJson } from "./registrations.ts";
 import { Outdated, Refusal, type Requests } from "./requests.ts";
-import { spread } from "./spread.ts";
 import { TokensInUse } from "./tokens-in-use.ts";
 
 interface SyncOptions {
@@ -27,7 +27,8 @@ interface SyncOptions {
   readonly stopped: AbortSignal;
 }
 
-const pausesMs = { compare: 60_000, firstRetry: 1_000, longestRetry: 16_000 } as const;
+const compareEveryMs = 60_000;
+const retryBounds = { firstMs: 1_000, maxMs: 16_000 };
 
 /** After a slow response, the next registration waits a multiple of the delay. That keeps the members' queues short. */
 const pace = { quickMs: 100, factor: 20, pauseMsMax: 10_000, lookEveryMs: 500 } as const;
@@ -86,7 +87,7 @@ export class Sync {
 
   /** Asks the members what they have, and tries again what they have refused. */
   compareWithin(ms: number): void {
-    this.#compareAtMs = Math.min(this.#compareAtMs, performance.now() + spread(ms));
+    this.#compareAtMs = Math.min(this.#compareAtMs, performance.now() + equalJitter(ms, Math.random));
     this.#wake();
   }
 
@@ -149,8 +150,8 @@ export class Sync {
       const { message } = error as Error;
       if (message !== this.failure) log.warn({ node: name, error: message }, "cannot sync node");
       this.#failure = error as Error;
-      pauseMs = spread(Math.min(pausesMs.firstRetry * 2 ** this.#failures, pausesMs.longestRetry));
       this.#failures += 1;
+      pauseMs = equalJitter(backoffMs(this.#failures, retryBounds), Math.random);
     }
     this.running = null;
     this.#timer = setTimeout(() => this.#wake(), Math.max(1, pauseMs)).unref();
@@ -228,7 +229,10 @@ export class Sync {
       node.confirm(inventory.IsAlive);
       const refusal = inventory.Refusal === undefined ? undefined : new Refusal(403, inventory.Refusal);
       this.#claimed = { body: JSON.stringify(body), refusal };
-      this.#compareAtMs = Math.min(this.#compareAtMs, performance.now() + spread(pausesMs.compare));
+      this.#compareAtMs = Math.min(
+        this.#compareAtMs,
+        performance.now() + equalJitter(compareEveryMs, Math.random),
+      );
     } catch (error) {
       this.#compareAtMs = 0;
       if (!(error instanceof Refusal)) throw error;

@@ -4,9 +4,9 @@
  * it has ended.
  */
 
+import { equalJitter } from "../../base/lib/backoff.ts";
 import type { Registration } from "./registrations.ts";
 import { Refusal, type Requests } from "./requests.ts";
-import { spread } from "./spread.ts";
 
 const showEveryMs = 300_000;
 
@@ -46,5 +46,5 @@ export class TokensInUse {
 }
 
 function nextTime(): number {
-  return performance.now() + spread(showEveryMs);
+  return performance.now() + equalJitter(showEveryMs, Math.random);
 }

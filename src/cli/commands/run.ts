@@ -1,3 +1,4 @@
+import { backoffMs } from "../../base/lib/backoff.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { Option, type Command } from "commander";
@@ -69,11 +70,8 @@ The program is registered as soon as its port accepts connections, and deregiste
 waits for its consumers as drain does, deregisters it and then stops it. A second signal stops it at once. The exit status is the program's.
   ${rollcall} run --service web --port 8080 --restart -- node server.js`;
 
-/**
- * The pause before a restart doubles from `first` to `last`, milliseconds. It begins at `first` again after a
- * program that ran for longer than `last`.
- */
-const restartPauseMs = { first: 1_000, last: 30_000 };
+/** The pause before a restart. It begins at `firstMs` again after a program that ran for longer than `maxMs`. */
+const restartBounds = { firstMs: 1_000, maxMs: 30_000 };
 const portPollMs = 100;
 /** After this time with a closed port a message says so, milliseconds. */
 const portPatienceMs = 10_000;
@@ -102,11 +100,12 @@ class Supervisor {
 
   /** Returns the exit status of the program. */
   async run(program: string, args: readonly string[], isRestarted: boolean): Promise<number> {
-    for (let pauseMs = restartPauseMs.first; ; pauseMs = Math.min(pauseMs * 2, restartPauseMs.last)) {
+    for (let exits = 1; ; exits += 1) {
       const startedAt = performance.now();
       const status = await this.#runOnce(program, args);
       if (!isRestarted || this.#stop.signal.aborted) return status;
-      if (performance.now() - startedAt > restartPauseMs.last) pauseMs = restartPauseMs.first;
+      if (performance.now() - startedAt > restartBounds.maxMs) exits = 1;
+      const pauseMs = backoffMs(exits, restartBounds);
       note(`${program} ended with status ${status}; starting it again in ${timeInWords(pauseMs)}.`);
       await sleep(pauseMs, undefined, { signal: this.#stop.signal }).catch(() => {});
       if (this.#stop.signal.aborted) return status;

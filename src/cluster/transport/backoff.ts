@@ -4,10 +4,7 @@
  * short, but two attempts are always at least `backoffFirstMs` apart.
  */
 
-export interface BackoffBounds {
-  readonly backoffFirstMs: number;
-  readonly backoffMaxMs: number;
-}
+import { backoffMs, equalJitter, type BackoffBounds } from "../../base/lib/backoff.ts";
 
 interface Wait {
   readonly timer: NodeJS.Timeout;
@@ -18,12 +15,11 @@ interface Wait {
 
 export class Backoff {
   readonly #bounds: BackoffBounds;
-  #boundMs: number;
+  #failures = 0;
   #wait: Wait | null = null;
 
-  constructor(bounds: BackoffBounds) {
-    this.#bounds = bounds;
-    this.#boundMs = bounds.backoffFirstMs;
+  constructor(limits: { readonly backoffFirstMs: number; readonly backoffMaxMs: number }) {
+    this.#bounds = { firstMs: limits.backoffFirstMs, maxMs: limits.backoffMaxMs };
   }
 
   get isWaiting(): boolean {
@@ -34,8 +30,8 @@ export class Backoff {
    * Calls `onEnd` once, after a half to the whole of the current bound. Returns the pause in milliseconds.
    */
   wait(onEnd: () => void): number {
-    const waitMs = this.#boundMs * (0.5 + Math.random() / 2);
-    this.#boundMs = Math.min(this.#bounds.backoffMaxMs, this.#boundMs * 2);
+    this.#failures += 1;
+    const waitMs = equalJitter(backoffMs(this.#failures, this.#bounds), Math.random);
     const now = performance.now();
     this.#arm({ begunAt: now, endsAt: now + waitMs, onEnd }, waitMs);
     return waitMs;
@@ -45,13 +41,13 @@ export class Backoff {
   cutShort(): void {
     if (this.#wait === null) return;
     const { begunAt, endsAt, onEnd } = this.#wait;
-    const soonest = begunAt + this.#bounds.backoffFirstMs;
+    const soonest = begunAt + this.#bounds.firstMs;
     if (soonest < endsAt) this.#arm({ begunAt, endsAt: soonest, onEnd }, soonest - performance.now());
   }
 
   /** After a successful attempt: the next pause is short again. */
   reset(): void {
-    this.#boundMs = this.#bounds.backoffFirstMs;
+    this.#failures = 0;
   }
 
   stop(): void {

@@ -2,7 +2,7 @@
 
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fullJitter } from "../../../../src/client/backoff.ts";
+import { fullJitter } from "../../../../src/base/lib/backoff.ts";
 import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
 import { typeUrls } from "../../../../src/protocols/xds/resources.ts";
 import { checkEveryMs, NacosConnection, requests } from "../nacos-connection.ts";

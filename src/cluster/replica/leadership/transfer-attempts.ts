@@ -6,6 +6,7 @@
  * clients' writes by up to an election timeout, so every further failure doubles the pause.
  */
 
+import { backoffMs } from "../../../base/lib/backoff.ts";
 import type { NodeId } from "../../raft/types.ts";
 
 /** The pause after a transfer, and the longest pause after failures, milliseconds. */
@@ -49,8 +50,8 @@ export class TransferAttempts {
     if (this.#last === null) return { sinceMs: Infinity, pauseMs: 0 };
     const sinceMs = nowMs - this.#last.atMs;
     if (!this.#last.hasFailed) return { sinceMs, pauseMs: transferPauseMs };
-    const doublings = Math.max(0, this.#recentFailures(this.#last.atMs).length - 1);
-    return { sinceMs, pauseMs: Math.min(transferPauseMs, this.#retryPauseMs * 2 ** doublings) };
+    const failures = Math.max(1, this.#recentFailures(this.#last.atMs).length);
+    return { sinceMs, pauseMs: backoffMs(failures, { firstMs: this.#retryPauseMs, maxMs: transferPauseMs }) };
   }
 
   /** Groups to try in turn: the members with the fewest failures, then also those with more. */
