@@ -80,3 +80,14 @@ export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
     signal?.addEventListener("abort", onAbort, { once: true });
   });
 }
+
+/** Waits for `work`, but for at most `ms`. False if it takes longer. Rejects if `work` does so in time. */
+export async function endsWithin(clock: Clock, ms: number, work: Promise<unknown>): Promise<boolean> {
+  const stop = new AbortController();
+  const timeout = sleep(clock, ms, stop.signal).then(() => false);
+  try {
+    return await Promise.race([timeout, work.then(() => true)]);
+  } finally {
+    stop.abort();
+  }
+}

@@ -5,7 +5,7 @@
 
 import { Server as HttpsServer } from "node:https";
 import type { Server } from "node:net";
-import { sleep, type Clock } from "./clock.ts";
+import { endsWithin, sleep, type Clock } from "./clock.ts";
 import { clearInterval, setInterval } from "./timers.ts";
 
 /** The result of `http.createServer()`, `app.listen()` of Express and Koa, and `app.server` of Fastify. */
@@ -66,13 +66,10 @@ export function endKeepAlive(server: ListeningServer): void {
 /** Finishes the open requests and closes the server. Cuts off requests that take longer than `withinMs`. */
 export async function finishRequests(server: ListeningServer, clock: Clock, withinMs: number): Promise<void> {
   await sleep(clock, lastCallsMs);
-  const stop = new AbortController();
-  const tooLong = sleep(clock, withinMs, stop.signal).catch(() => {});
   // It may be closed already, which is an error to `close`.
   const closed = new Promise<void>((resolve) => server.close(() => resolve()));
   const sweep = setInterval(() => server.closeIdleConnections?.(), sweepEveryMs);
-  await Promise.race([closed, tooLong]);
+  await endsWithin(clock, withinMs, closed);
   clearInterval(sweep);
-  stop.abort();
   server.closeAllConnections?.();
 }

@@ -17,7 +17,7 @@ import { awaitPolls } from "./await-polls.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { EventEmitter, once } from "node:events";
 import { fullJitter } from "../base/lib/backoff.ts";
-import { sleep } from "./clock.ts";
+import { endsWithin, sleep } from "./clock.ts";
 import { untilFree } from "./claim.ts";
 import type { Answer, ClusterClient } from "./cluster-client.ts";
 import { RegistryError } from "./errors.ts";
@@ -244,10 +244,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
         Math.max(0, shutdownMs - (cluster.clock.now() - startedMs)),
       );
     }
-    const enough = new AbortController();
-    const tooLong = sleep(cluster.clock, leaveWithinMs, enough.signal).catch(() => {});
-    await Promise.race([this.close({ timeoutMs: leaveWithinMs }), tooLong]);
-    enough.abort();
+    await endsWithin(cluster.clock, leaveWithinMs, this.close({ timeoutMs: leaveWithinMs }));
   }
 
   get #text(): string {

@@ -5,7 +5,7 @@
 
 import { errorOf, isGood, RunningAttempt, type Callee, type Result, type ServiceRequest } from "./attempt.ts";
 import { fullJitter } from "../base/lib/backoff.ts";
-import { sleep } from "./clock.ts";
+import { endsWithin, sleep } from "./clock.ts";
 import type { RegistryError } from "./errors.ts";
 import type { PickRequest } from "./policies.ts";
 import type { RetryBudget } from "./retry-budget.ts";
@@ -177,7 +177,7 @@ async function ask(
   plan.request.init.signal?.throwIfAborted();
   const first = start(target);
   if (!Number.isFinite(plan.hedgeAfterMs)) return first.result;
-  const isSlow = await takesLonger(service, first.result, plan.hedgeAfterMs);
+  const isSlow = !(await endsWithin(service.clock, plan.hedgeAfterMs, first.result));
   const other = isSlow ? balancer.pick(plan.pick, tried) : undefined;
   if (other === undefined || !budget.take()) return first.result;
   tried.add(other);
@@ -190,21 +190,4 @@ async function ask(
   const winner = await Promise.any(good).catch(() => second.result);
   for (const one of [first, second]) if (one.target !== winner.target) one.cancel();
   return winner;
-}
-
-async function takesLonger(
-  { clock }: CalledService,
-  result: Promise<unknown>,
-  thanMs: number,
-): Promise<boolean> {
-  const stop = new AbortController();
-  const late = sleep(clock, thanMs, stop.signal).then(
-    () => true,
-    () => false,
-  );
-  try {
-    return await Promise.race([late, result.then(() => false)]);
-  } finally {
-    stop.abort();
-  }
 }

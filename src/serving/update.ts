@@ -3,7 +3,7 @@
  * only place where such a write is tried again.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { within } from "../cluster/runtime/node-runtime.ts";
 import { RollcallError, type ErrorCode } from "../base/lib/errors.ts";
 import type { Failure } from "../state/common/failure.ts";
 import type { Comparison, Operation } from "../state/keyspace/model.ts";
@@ -94,7 +94,7 @@ export class Retries {
     this.#queues.set(subject, last);
     // A timer may fire a millisecond early.
     const waitMs = Math.max(endsAtMs - performance.now(), 0) + 2;
-    if (before !== undefined) await Promise.race([before, sleep(waitMs, null, { ref: false })]);
+    if (before !== undefined) await within(waitMs, before);
     return leave;
   }
 }

@@ -1,6 +1,7 @@
 /** The reads of Consul's agent API. They show the machine's own state, and never a token or the target of a check. */
 
 import { isIP } from "node:net";
+import { within } from "../../cluster/runtime/node-runtime.ts";
 import { durationMs, durationText } from "../../protocols/consul/go-values.ts";
 import { isMonitor } from "../../serving/rights.ts";
 import { must, nodesResource, plain, resourceOf, serviceFor, type Call } from "./call.ts";
@@ -54,15 +55,11 @@ export async function service(call: Call): Promise<LocalResponse> {
   serviceFor(call, "read");
   if (query.get("hash") === hash() && !signal.aborted) {
     const { promise, resolve } = Promise.withResolvers<unknown>();
-    const timer = setTimeout(
-      resolve,
-      Math.min(durationMs(query.get("wait") ?? "", "wait") || waitMsDefault, waitMsMax),
-    );
+    const waitMs = Math.min(durationMs(query.get("wait") ?? "", "wait") || waitMsDefault, waitMsMax);
     const stop = state.onChange(() => query.get("hash") !== hash() && resolve(null));
     signal.addEventListener("abort", resolve);
-    await promise;
+    await within(waitMs, promise);
     signal.removeEventListener("abort", resolve);
-    clearTimeout(timer);
     stop();
   }
   const found = serviceFor({ ...call, rights: await call.tokens.rightsOf(call.token) }, "read");

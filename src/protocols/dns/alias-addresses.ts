@@ -5,6 +5,7 @@
 
 import { LRUCache } from "lru-cache";
 import { hostLookups } from "../../base/net/host-lookups.ts";
+import { within } from "../../cluster/runtime/node-runtime.ts";
 
 /** How long a result counts. Managed databases fail over through names with this TTL. */
 const freshMs = 5_000;
@@ -16,7 +17,7 @@ interface Alias {
   addresses: readonly string[];
   /** Infinite during a lookup. */
   freshUntilMs: number;
-  wait: Promise<void>;
+  wait: Promise<void | null>;
 }
 
 export class AliasAddresses {
@@ -27,10 +28,7 @@ export class AliasAddresses {
     const alias = this.#aliases.get(host) ?? { addresses: [], freshUntilMs: 0, wait: Promise.resolve() };
     if (performance.now() >= alias.freshUntilMs) {
       this.#aliases.set(host, alias);
-      alias.wait = new Promise((resolve) => {
-        setTimeout(resolve, waitMs).unref();
-        void refresh(host, alias).then(resolve);
-      });
+      alias.wait = within(waitMs, refresh(host, alias));
     }
     await alias.wait;
     return alias.addresses;
