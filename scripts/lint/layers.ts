@@ -44,12 +44,14 @@ export const layers: Readonly<Record<string, Layer>> = {
 
   "serving/listeners": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
   "serving/logins": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
+  "serving/metrics": { imports: ["api", "base/observability", "base/lib"], outside: anything },
   "serving/prober": {
     imports: ["serving/listeners/grpc", "cluster/runtime", "state", "base/net", "base/lib"],
     outside: anything,
   },
   serving: {
     imports: [
+      "serving/metrics",
       "cluster/replica",
       "cluster/runtime",
       "state",
@@ -123,7 +125,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   "api/key-stores.ts": { imports: [], outside: "nothing" },
   "api/diagnosis": { imports: ["api/types.ts", "base/lib"], outside: "nothing" },
 
-  "base/observability": { imports: ["api/types.ts", "api/diagnosis", "base/lib"], outside: anything },
+  "base/observability": { imports: ["base/lib"], outside: anything },
   "base/config": { imports: ["base/net/networks.ts", "base/lib"], outside: anything },
   "base/net/networks.ts": { imports: [], outside: anything },
   "base/net": { imports: ["base/net/networks.ts", "base/lib"], outside: anything },
@@ -217,7 +219,7 @@ export const packageOwners: Readonly<Record<string, readonly string[]>> = {
   jose: ["serving/logins"],
   "openid-client": ["serving/logins"],
   pino: ["base/observability"],
-  "@prometheus-io/client": ["base/observability"],
+  "@prometheus-io/client": ["serving/metrics", "links"],
   commander: ["cli", "base/config"],
 };
 

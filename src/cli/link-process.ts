@@ -15,7 +15,7 @@ import { dryRun, removeCopiesOf, removeLink } from "../links/operations.ts";
 import { readRecord, storeKeysDirection, type LinkRecord } from "../links/record.ts";
 import { checkSettings, withDefaultNamespace, type LinkSettings } from "../links/settings.ts";
 import type { LinkContext } from "../links/context.ts";
-import { LinkMetrics } from "../base/observability/link-metrics.ts";
+import { LinkMetrics } from "../links/metrics.ts";
 import { createLogger, silentLogger } from "../base/observability/logger.ts";
 import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
 import type { Context } from "./context.ts";

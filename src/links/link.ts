@@ -19,7 +19,7 @@ import {
   type LinkReport,
 } from "../api/diagnosis/links.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
-import type { LinkSample } from "../base/observability/link-metrics.ts";
+import type { LinkSample } from "./metrics.ts";
 import { LinkError, reasonOf } from "./link-error.ts";
 import {
   createRecord,

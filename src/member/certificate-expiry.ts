@@ -9,7 +9,7 @@ import {
   type CertificateFacts,
 } from "../api/diagnosis/member.ts";
 import type { Logger } from "../base/observability/logger.ts";
-import type { Metrics } from "../base/observability/metrics.ts";
+import type { Metrics } from "../serving/metrics/metrics.ts";
 import type { Credentials } from "./credentials.ts";
 import { certificatesIn, previousCasIn } from "./pem.ts";
 

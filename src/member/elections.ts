@@ -1,6 +1,6 @@
 /** Remembers who led, and why the leader changed, as far as this member can tell. */
 
-import type { Activity } from "../base/observability/activity.ts";
+import type { Activity } from "../serving/metrics/activity.ts";
 import type { RaftEvent } from "../cluster/raft/io.ts";
 import type { NodeId } from "../cluster/raft/types.ts";
 

@@ -7,7 +7,7 @@
 import type { Level } from "../api/diagnosis/capacity.ts";
 import { isExplainedByLag } from "../api/diagnosis/speed.ts";
 import type { Logger } from "../base/observability/logger.ts";
-import type { Metrics } from "../base/observability/metrics.ts";
+import type { Metrics } from "../serving/metrics/metrics.ts";
 import type { RaftEvent } from "../cluster/raft/io.ts";
 import type { Index, Member, NodeId } from "../cluster/raft/types.ts";
 import type { CommandKind, RegistryEvent } from "../state/machine/commands.ts";

@@ -1,6 +1,6 @@
 /** The state of a member for `/metrics`. */
 
-import type { MemberSample } from "../base/observability/metrics.ts";
+import type { MemberSample } from "../serving/metrics/metrics.ts";
 import type { RaftStatus } from "../cluster/raft/io.ts";
 import { instanceStatuses } from "../state/registry/model.ts";
 import type { RegistryView } from "../state/registry/view.ts";

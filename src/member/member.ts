@@ -19,7 +19,7 @@ import { MemberCore } from "../serving/core.ts";
 import { createHttpServer, type HttpServer } from "../serving/listeners/http/http-server.ts";
 import { defaultAdmissionLimits } from "../serving/overload/admission.ts";
 import type { Logger } from "../base/observability/logger.ts";
-import { Metrics } from "../base/observability/metrics.ts";
+import { Metrics } from "../serving/metrics/metrics.ts";
 import { Bootstrap, type BootstrapState } from "../cluster/replica/bootstrap/bootstrap.ts";
 import { foreignCluster } from "../cluster/replica/bootstrap/foreign-cluster.ts";
 import { formerCluster, JoinClient } from "../cluster/replica/bootstrap/join-client.ts";

@@ -9,7 +9,7 @@ import type { ReadinessCheck } from "../api/types.ts";
 import { backupChecks } from "../api/diagnosis/backups.ts";
 import { isCutOff } from "../api/diagnosis/cluster.ts";
 import type { Logger } from "../base/observability/logger.ts";
-import type { Metrics } from "../base/observability/metrics.ts";
+import type { Metrics } from "../serving/metrics/metrics.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { verifyBackup, writeBackup } from "../cluster/storage/disaster/backup-file.ts";
 

@@ -11,7 +11,7 @@ import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { Deadline } from "../state/registry/view.ts";
 import type { MachineView } from "../state/machine/view.ts";
 import type { Logger } from "../base/observability/logger.ts";
-import type { Metrics } from "../base/observability/metrics.ts";
+import type { Metrics } from "./metrics/metrics.ts";
 import type { Register } from "../state/registry/commands.ts";
 import type { IncomingRequest, ServedRequest } from "./request.ts";
 import type { Following, Selection, Sink } from "./follow/selection.ts";

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { RollcallError } from "../base/lib/errors.ts";
-import type { Metrics } from "../base/observability/metrics.ts";
+import type { Metrics } from "./metrics/metrics.ts";
 import type { Overload } from "./overload/overload.ts";
 import type { Priority } from "./policy.ts";
 import { clientGone, type ServedRequest } from "./request.ts";

@@ -8,7 +8,7 @@ import type { ReadinessCheck } from "../api/types.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { Bag, type InBag } from "../base/lib/bag.ts";
 import { RollcallError } from "../base/lib/errors.ts";
-import type { Metrics } from "../base/observability/metrics.ts";
+import type { Metrics } from "./metrics/metrics.ts";
 import { isSameCredential } from "./clients.ts";
 import type { Caller, Move, Subscription, SubscriptionEnd, SubscriptionOptions } from "./contract.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";

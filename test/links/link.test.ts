@@ -14,7 +14,7 @@ import {
   serviceFilter,
   type LinkSettings,
 } from "../../src/links/settings.ts";
-import { LinkMetrics } from "../../src/base/observability/link-metrics.ts";
+import { LinkMetrics } from "../../src/links/metrics.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { serve } from "../protocols/native/harness.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";

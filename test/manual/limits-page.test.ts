@@ -16,7 +16,7 @@ import { clientLimits } from "../../src/serving/clients.ts";
 import { administrationLimits as administration } from "../../src/state/administration/commands.ts";
 import { framedBytesMax } from "../../src/protocols/native/watch/frames.ts";
 import { auditKinds } from "../../src/base/lib/audit.ts";
-import { measuredServicesMax } from "../../src/base/observability/service-metrics.ts";
+import { measuredServicesMax } from "../../src/serving/metrics/service-metrics.ts";
 import { longJobsMax } from "../../src/serving/long-work.ts";
 import { keysShare, responseCacheBytesMax } from "../../src/serving/response-cache.ts";
 import { connectionLimits } from "../../src/serving/listeners/http/http-server.ts";
@@ -217,7 +217,7 @@ const local = [
   [
     "Labels of metrics",
     `fixed sets, the members, and ${count(measuredServicesMax)} services`,
-    "base/observability/",
+    "serving/metrics/",
   ],
 ];
 

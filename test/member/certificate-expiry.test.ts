@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { CertificateExpiry } from "../../src/member/certificate-expiry.ts";
 import { loggerTo } from "../../src/base/observability/logger.ts";
-import { Metrics } from "../../src/base/observability/metrics.ts";
+import { Metrics } from "../../src/serving/metrics/metrics.ts";
 import { certificatesFor } from "../support/certificates.ts";
 
 const dayMs = 86_400_000;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Elections } from "../../src/member/elections.ts";
-import { Activity } from "../../src/base/observability/activity.ts";
+import { Activity } from "../../src/serving/metrics/activity.ts";
 import type { RaftEvent } from "../../src/cluster/raft/io.ts";
 
 const leads = (leader: string | null, term: number): RaftEvent => ({ kind: "leaderChanged", leader, term });

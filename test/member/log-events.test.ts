@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { LogFields, Logger } from "../../src/base/observability/logger.ts";
-import { Metrics } from "../../src/base/observability/metrics.ts";
+import { Metrics } from "../../src/serving/metrics/metrics.ts";
 import type { Instance } from "../../src/state/registry/model.ts";
 import type { RegistryEvent } from "../../src/state/machine/commands.ts";
 import { CpuShortage } from "../../src/member/cpu-shortage.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ScheduledBackups } from "../../src/member/scheduled-backups.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
-import { Metrics } from "../../src/base/observability/metrics.ts";
+import { Metrics } from "../../src/serving/metrics/metrics.ts";
 import { buffer } from "node:stream/consumers";
 import { backupBytes } from "../../src/cluster/replica/snapshots/backup.ts";
 import { encodeChunk } from "../../src/cluster/storage/snapshot/snapshot-transfer.ts";

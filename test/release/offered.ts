@@ -11,7 +11,7 @@ import { flagOf, optionNames, variableOf } from "../../src/base/config/options.t
 import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { openApiDocument } from "../../src/protocols/native/docs/openapi.ts";
 import { finish } from "../../src/base/lib/steps.ts";
-import { Metrics } from "../../src/base/observability/metrics.ts";
+import { Metrics } from "../../src/serving/metrics/metrics.ts";
 
 export async function offered(): Promise<readonly string[]> {
   const lines = [

@@ -2,7 +2,7 @@
 
 import { onTestFinished } from "vitest";
 import { silentLogger } from "../../src/base/observability/logger.ts";
-import { Metrics } from "../../src/base/observability/metrics.ts";
+import { Metrics } from "../../src/serving/metrics/metrics.ts";
 import type { IncomingRequest, Output } from "../../src/serving/request.ts";
 import { MemberCore, type CoreOptions } from "../../src/serving/core.ts";
 import { LocalMember } from "./local-member.ts";

@@ -10,7 +10,7 @@ import { onCheck, problemsSeenByOne } from "../../api/diagnosis/cluster.ts";
 import { holdsOf, isOnlyHeld } from "../../api/diagnosis/holds.ts";
 import { problemsOfService } from "../../api/diagnosis/service.ts";
 import type { Verdict } from "../../api/diagnosis/verdict.ts";
-import type { MeasuredService } from "../../base/observability/service-metrics.ts";
+import type { MeasuredService } from "../../serving/metrics/service-metrics.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
 import { clusterFacts } from "./routes/cluster.ts";
 import { problemOfCredential, problemsOfQuota, problemsOfToken } from "../../api/diagnosis/teams.ts";

@@ -1,6 +1,6 @@
 /** The limits that requests of all protocols share. README.md says what each is for. */
 
-import type { Metrics } from "../../base/observability/metrics.ts";
+import type { Metrics } from "../metrics/metrics.ts";
 import { priorities, type Priority } from "../policy.ts";
 import { Admission, defaultAdmissionLimits, type AdmissionLimits } from "./admission.ts";
 import { BodyMemory } from "./body-memory.ts";

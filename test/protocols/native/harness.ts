@@ -18,7 +18,7 @@ import { ownWorkInTurns } from "../../../src/serving/long-work.ts";
 import type { Route } from "../../../src/serving/listeners/http/endpoint.ts";
 import { MemberCore, type CoreOptions } from "../../../src/serving/core.ts";
 import { silentLogger } from "../../../src/base/observability/logger.ts";
-import { Metrics } from "../../../src/base/observability/metrics.ts";
+import { Metrics } from "../../../src/serving/metrics/metrics.ts";
 import { LocalMember } from "../../support/local-member.ts";
 import { seededRandom } from "../../support/random.ts";
 

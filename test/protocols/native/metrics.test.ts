@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { accessRights, type AccessToken } from "../../../src/base/lib/access-token.ts";
-import { measuredServicesMax } from "../../../src/base/observability/service-metrics.ts";
+import { measuredServicesMax } from "../../../src/serving/metrics/service-metrics.ts";
 import { deregister, register } from "../../support/commands.ts";
 import { serve, serveNothing } from "./harness.ts";
 

@@ -1,13 +1,13 @@
 /** What Prometheus reads: figures, and what `api/diagnosis/` says is wrong. */
 
-import { renderServices } from "../../../base/observability/service-metrics.ts";
+import { renderServices } from "../../../serving/metrics/service-metrics.ts";
 import { text } from "../../../serving/listeners/http/response.ts";
 import { server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 import { allServices, clusterResource } from "../../../serving/rights.ts";
 import { survey } from "../survey.ts";
 import { largest } from "./usage.ts";
-import { renderUsage } from "../../../base/observability/usage-metrics.ts";
+import { renderUsage } from "../../../serving/metrics/usage-metrics.ts";
 
 export const metrics: Endpoint = server({
   id: "metrics",

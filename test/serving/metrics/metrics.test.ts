@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { Metrics, type MemberSample } from "../../../src/base/observability/metrics.ts";
+import { Metrics, type MemberSample } from "../../../src/serving/metrics/metrics.ts";
 
 const sample: MemberSample = {
   role: "leader",

@@ -7,9 +7,9 @@
 import type { KeyspaceUse, MemoryUse } from "../../api/diagnosis/capacity.ts";
 import { codes, type Verdict } from "../../api/diagnosis/verdict.ts";
 import type { Json } from "../../api/types.ts";
-import { holdCauses } from "../lib/hold-causes.ts";
+import { holdCauses } from "../../base/lib/hold-causes.ts";
 import { Activity } from "./activity.ts";
-import { droppedLogLines } from "./log-output.ts";
+import { droppedLogLines } from "../../base/observability/log-output.ts";
 import { LoopLagMetrics } from "./loop-lag-metrics.ts";
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "@prometheus-io/client";
 

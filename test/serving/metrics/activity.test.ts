@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Activity } from "../../../src/base/observability/activity.ts";
+import { Activity } from "../../../src/serving/metrics/activity.ts";
 
 test("counts belong to the step in which they came, and idle steps are 0", () => {
   let nowMs = 0;

@@ -1,7 +1,7 @@
 /** The metrics of a link's process, for Prometheus. All of them are sampled when they are read. */
 
 import { collectDefaultMetrics, Counter, Gauge, Registry } from "@prometheus-io/client";
-import type { FlowReport } from "../../api/diagnosis/links.ts";
+import type { FlowReport } from "../api/diagnosis/links.ts";
 
 export interface LinkSample {
   readonly isWorking: boolean;

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { Metrics } from "../../../src/base/observability/metrics.ts";
-import { renderServices } from "../../../src/base/observability/service-metrics.ts";
-import { renderUsage } from "../../../src/base/observability/usage-metrics.ts";
+import { Metrics } from "../../../src/serving/metrics/metrics.ts";
+import { renderServices } from "../../../src/serving/metrics/service-metrics.ts";
+import { renderUsage } from "../../../src/serving/metrics/usage-metrics.ts";
 
 test.each(["scripts/monitoring/alerts.yml", "scripts/monitoring/grafana.json", "src/manual/monitoring.md"])(
   "every metric in %s exists",
