@@ -14,6 +14,23 @@ export type Layer = {
 const anything = "node and packages";
 /** Without `api/schemas.ts`, so that programs other than the server do not load zod. */
 const apiWithoutSchemas = ["api/types.ts", "api/configurations.ts", "api/key-stores.ts", "api/diagnosis"];
+const consoleImports = ["client", ...apiWithoutSchemas, "base/lib"];
+const consolePackages = [
+  "preact",
+  "preact/hooks",
+  "diff",
+  "virtual:manual",
+  "@codemirror/commands",
+  "@codemirror/lang-json",
+  "@codemirror/lang-yaml",
+  "@codemirror/language",
+  "@codemirror/lint",
+  "@codemirror/state",
+  "@codemirror/view",
+  "@lezer/highlight",
+  "jsonc-parser",
+  "yaml",
+];
 
 /** From the top to the bottom. */
 export const layers: Readonly<Record<string, Layer>> = {
@@ -183,25 +200,8 @@ export const layers: Readonly<Record<string, Layer>> = {
     ],
     outside: anything,
   },
-  console: {
-    imports: ["client", ...apiWithoutSchemas, "base/lib"],
-    outside: [
-      "preact",
-      "preact/hooks",
-      "diff",
-      "virtual:manual",
-      "@codemirror/commands",
-      "@codemirror/lang-json",
-      "@codemirror/lang-yaml",
-      "@codemirror/language",
-      "@codemirror/lint",
-      "@codemirror/state",
-      "@codemirror/view",
-      "@lezer/highlight",
-      "jsonc-parser",
-      "yaml",
-    ],
-  },
+  console: { imports: consoleImports, outside: consolePackages },
+  "console/pages": { imports: ["console", ...consoleImports], outside: consolePackages },
 };
 
 /**

@@ -1,31 +1,31 @@
 /** The frame of every page: the head with the state of the cluster, and the problems of the cluster. */
 
 import { useEffect, useRef } from "preact/hooks";
-import { isTrouble } from "../api/diagnosis/verdict.ts";
-import { grantKinds } from "../base/lib/access-token.ts";
-import { anonymousName } from "../base/lib/anonymous.ts";
-import { Account } from "./account.tsx";
-import type { App } from "./app.ts";
-import { Banner, Notice } from "./banner.tsx";
-import { problemsOfCluster } from "./cluster-state.ts";
-import { keysInWords, listenToKeys } from "./keys.ts";
-import { Mark } from "./marks.tsx";
-import { ConfigurationsPage } from "./pages/configurations.tsx";
-import { AuditPage } from "./pages/audit.tsx";
-import { ClusterPage } from "./pages/cluster.tsx";
-import { LinksPage, useLinkNames } from "./pages/links.tsx";
-import { LoginPage } from "./pages/login.tsx";
-import { LoginsPage, useHasLogins } from "./pages/logins.tsx";
-import { KeysPage } from "./pages/keys.tsx";
-import { HistoryPage } from "./pages/history.tsx";
-import { MachinePage } from "./pages/machine.tsx";
-import { MachinesPage } from "./pages/machines.tsx";
-import { ManualPage } from "./pages/manual.tsx";
-import { NamespaceChoice } from "./pages/namespace-choice.tsx";
-import { ServicePage } from "./pages/service.tsx";
-import { ServicesPage } from "./pages/services.tsx";
-import { TokensPage } from "./pages/tokens.tsx";
-import { isOfCluster, writeRoute, type Route } from "./route.ts";
+import { isTrouble } from "../../api/diagnosis/verdict.ts";
+import { grantKinds } from "../../base/lib/access-token.ts";
+import { anonymousName } from "../../base/lib/anonymous.ts";
+import { Account } from "../account.tsx";
+import type { App } from "../app.ts";
+import { Banner, Notice } from "../banner.tsx";
+import { problemsOfCluster } from "../cluster-state.ts";
+import { keysInWords, listenToKeys } from "../keys.ts";
+import { Mark } from "../marks.tsx";
+import { ConfigurationsPage } from "./configurations.tsx";
+import { AuditPage } from "./audit.tsx";
+import { ClusterPage } from "./cluster.tsx";
+import { LinksPage, useLinkNames } from "./links.tsx";
+import { LoginPage } from "./login.tsx";
+import { LoginsPage, useHasLogins } from "./logins.tsx";
+import { KeysPage } from "./keys.tsx";
+import { HistoryPage } from "./history.tsx";
+import { MachinePage } from "./machine.tsx";
+import { MachinesPage } from "./machines.tsx";
+import { ManualPage } from "./manual.tsx";
+import { NamespaceChoice } from "./namespace-choice.tsx";
+import { ServicePage } from "./service.tsx";
+import { ServicesPage } from "./services.tsx";
+import { TokensPage } from "./tokens.tsx";
+import { isOfCluster, writeRoute, type Route } from "../route.ts";
 
 type Tab = Exclude<Route["page"], "service">;
 
