@@ -1,9 +1,7 @@
 /** The health of the members, for every protocol that shows it. The leader judges it, also for a follower that is asked. */
 
+import type { MemberHealth } from "../api/diagnosis/member.ts";
 import type { ClusterPicture, MemberFacts } from "./member.ts";
-
-/** `unknown`: the member runs, but no leader confirms that it is in touch. It must not be shown as healthy. */
-export type MemberHealth = "up" | "down" | "unknown";
 
 export type MemberWithHealth = ClusterPicture["members"][number] & {
   readonly health: MemberHealth;

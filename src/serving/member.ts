@@ -36,7 +36,7 @@ export type MemberFacts = Pick<
   | "staleMs"
   | "holdsReads"
   | "hasJustRestarted"
-  | "trouble"
+  | "downReason"
   | "clusterNow"
   | "cluster"
 >;

@@ -3,7 +3,7 @@
  * moment. Clients that find no better member come back, and are sent away again later.
  */
 
-import { troubleInWords, type MemberTrouble } from "../api/diagnosis/member.ts";
+import { downReasonInWords, type DownReason } from "../api/diagnosis/member.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Core } from "./contract.ts";
 import type { MemberFacts } from "./member.ts";
@@ -32,35 +32,35 @@ export class SendingAway {
 
   /** Several times a second. */
   check(): void {
-    const trouble = reasonToLeave(this.#member);
+    const reason = reasonToLeave(this.#member);
     const { turnedAwayMs, servedAgainMs } = this.#core.limits.watch;
     const atMs = performance.now();
-    if (trouble === null || atMs < this.#last.atMs + turnedAwayMs + servedAgainMs) return;
-    if (trouble.isOtherBetter) for (const close of this.#core.shared(OpenConnections).closers) close();
-    const addresses = this.#subscriptions.sendAway(refusal(trouble), trouble);
+    if (reason === null || atMs < this.#last.atMs + turnedAwayMs + servedAgainMs) return;
+    if (reason.isOtherBetter) for (const close of this.#core.shared(OpenConnections).closers) close();
+    const addresses = this.#subscriptions.sendAway(refusal(reason), reason);
     this.#last = { addresses, atMs };
     if (addresses.size === 0) return;
-    const why = trouble.kind === "cutOff" ? "no leader" : `this member ${troubleInWords(trouble)}`;
+    const why = reason.kind === "cutOff" ? "no leader" : `this member ${downReasonInWords(reason)}`;
     this.#core.logger.warn({ addresses: addresses.size }, `${why}: sent clients to other members`);
   }
 
   turnsAway(address: string): boolean {
-    const trouble = reasonToLeave(this.#member);
+    const reason = reasonToLeave(this.#member);
     const { addresses, atMs } = this.#last;
-    if (trouble === null || performance.now() >= atMs + this.#core.limits.watch.turnedAwayMs) return false;
-    return trouble.isOtherBetter || addresses.has(address);
+    if (reason === null || performance.now() >= atMs + this.#core.limits.watch.turnedAwayMs) return false;
+    return reason.isOtherBetter || addresses.has(address);
   }
 
   /** Throws if another member has newer data. Resolvers and Eureka's clients try their next server only after an error. */
   refuseStaleRead(protocol: string, { shows }: Policy): void {
-    const trouble = this.#member.trouble();
-    if (trouble?.isOtherBetter !== true || trouble.kind === "cannotForward") return;
-    if (shows !== "nothing" && !protocolsWithAge.has(protocol)) throw refusal(trouble);
+    const reason = this.#member.downReason();
+    if (reason?.isOtherBetter !== true || reason.kind === "cannotForward") return;
+    if (shows !== "nothing" && !protocolsWithAge.has(protocol)) throw refusal(reason);
   }
 }
 
 export function isOtherBetter(member: MemberFacts | null): boolean {
-  return member?.trouble()?.isOtherBetter === true;
+  return member?.downReason()?.isOtherBetter === true;
 }
 
 /** For protocols that report whether a server serves. */
@@ -73,17 +73,17 @@ export function isServing(member: MemberFacts): boolean {
  * reach another member. Without a majority the balancer may have no member left, so stale readers keep their connections.
  */
 export function endsConnection(member: MemberFacts | null, status: number): boolean {
-  const trouble = reasonToLeave(member);
-  return trouble !== null && (trouble.isOtherBetter || status >= 500);
+  const reason = reasonToLeave(member);
+  return reason !== null && (reason.isOtherBetter || status >= 500);
 }
 
 /** A member that is cut off cannot know whether the others have a majority, so its clients must find out. */
-function reasonToLeave(member: MemberFacts | null): MemberTrouble | null {
-  const trouble = member?.trouble() ?? null;
-  return trouble?.isOtherBetter === true || trouble?.kind === "cutOff" ? trouble : null;
+function reasonToLeave(member: MemberFacts | null): DownReason | null {
+  const reason = member?.downReason() ?? null;
+  return reason?.isOtherBetter === true || reason?.kind === "cutOff" ? reason : null;
 }
 
-function refusal(trouble: MemberTrouble): RollcallError {
-  const code = trouble.kind === "cutOff" || trouble.kind === "removed" ? "no_leader" : "unavailable";
-  return new RollcallError(code, `This member ${troubleInWords(trouble)}. Connect to another member.`);
+function refusal(reason: DownReason): RollcallError {
+  const code = reason.kind === "cutOff" || reason.kind === "removed" ? "no_leader" : "unavailable";
+  return new RollcallError(code, `This member ${downReasonInWords(reason)}. Connect to another member.`);
 }

@@ -3,7 +3,7 @@
  * for them in a drain, and ends them when their token is removed, when it cannot serve, and when it stops.
  */
 
-import type { MemberTrouble } from "../api/diagnosis/member.ts";
+import type { DownReason } from "../api/diagnosis/member.ts";
 import type { ReadinessCheck } from "../api/types.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { Bag, type InBag } from "../base/lib/bag.ts";
@@ -231,7 +231,7 @@ export class Subscriptions {
   }
 
   /** Ends the subscriptions that should move. Returns the addresses of their clients. */
-  sendAway(error: RollcallError, { isOtherBetter }: MemberTrouble): ReadonlySet<string> {
+  sendAway(error: RollcallError, { isOtherBetter }: DownReason): ReadonlySet<string> {
     const leaving = this.#all().filter(
       ({ options, isOver }) => (isOtherBetter || options.staysWithoutLeader !== true) && !isOver,
     );

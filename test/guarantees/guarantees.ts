@@ -262,12 +262,12 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     check: async (driver, protocol) => {
       const { leader, follower } = await worldOf(driver, protocol);
       commit(leader.member, 1);
-      follower.member.givenTrouble = { kind: "behind", isOtherBetter: false };
+      follower.member.givenDownReason = { kind: "behind", isOtherBetter: false };
       expect(await driver.list(follower.at(protocol), "web")).toEqual([1]);
       const subscriber = can(driver, "subscribe")
         ? await driver.subscribe(follower.at(protocol), "web")
         : null;
-      follower.member.givenTrouble = { kind: "behind", isOtherBetter: true };
+      follower.member.givenDownReason = { kind: "behind", isOtherBetter: true };
       const statesAge = protocol === "native" || protocol === "consul";
       if (subscriber?.ended !== undefined && protocol !== "consul")
         await expect.poll(() => hasEnded(subscriber)).toBe(true);

@@ -24,9 +24,9 @@ test("a member that is cut off closes a connection after a failed request, and k
 
 test("a member that is behind closes connections only if another one is better off", async () => {
   const { member, afterReadAndWrite } = await aFollower();
-  member.givenTrouble = { kind: "behind", isOtherBetter: false };
+  member.givenDownReason = { kind: "behind", isOtherBetter: false };
   expect(await afterReadAndWrite()).toEqual(["keep-alive", "keep-alive"]);
-  member.givenTrouble = { kind: "behind", isOtherBetter: true };
+  member.givenDownReason = { kind: "behind", isOtherBetter: true };
   expect(await afterReadAndWrite()).toEqual(["close", "close"]);
 });
 
@@ -39,7 +39,7 @@ test("idle HTTP and gRPC connections are closed, so that the next heartbeat goes
   });
   http.write("GET /version HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
   await Promise.all([once(http, "data"), once(grpc, "remoteSettings")]);
-  member.givenTrouble = { kind: "cannotForward", isOtherBetter: true };
+  member.givenDownReason = { kind: "cannotForward", isOtherBetter: true };
   await Promise.all([once(http, "close"), once(grpc, "goaway")]);
   expect((await fetch(`http://127.0.0.1:${ports[0]}/health`)).status).toBe(503);
 });

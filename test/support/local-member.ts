@@ -3,8 +3,8 @@
  * only moves when the test says so. A test can order every error that a cluster may return.
  */
 
-import type { MemberTrouble } from "../../src/api/diagnosis/member.ts";
-import { troubleAfterMs } from "../../src/cluster/replica/leadership/trouble.ts";
+import type { DownReason } from "../../src/api/diagnosis/member.ts";
+import { downAfterMs } from "../../src/cluster/replica/leadership/self-check.ts";
 import type { ReadinessCheck } from "../../src/api/types.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
 import { decodeCommands, encodeCommands } from "../../src/state/machine/command-codec.ts";
@@ -53,8 +53,8 @@ export class LocalMember implements RegistryMember {
   writeWait = 0;
   leaderId: string | null;
   /** Without it, the member counts as cut off after `withoutLeaderMsMax`. */
-  givenTrouble: MemberTrouble | null = null;
-  withoutLeaderMsMax = troubleAfterMs;
+  givenDownReason: DownReason | null = null;
+  withoutLeaderMsMax = downAfterMs;
   #hadLeaderAtMs = performance.now();
   /** Every write with its options. */
   readonly submitted: { readonly command: Command; readonly options: WriteOptions }[] = [];
@@ -85,11 +85,11 @@ export class LocalMember implements RegistryMember {
     return this.leaderId;
   }
 
-  trouble(): MemberTrouble | null {
+  downReason(): DownReason | null {
     if (this.leaderId !== null) this.#hadLeaderAtMs = performance.now();
     else if (performance.now() - this.#hadLeaderAtMs >= this.withoutLeaderMsMax)
       return { kind: "cutOff", isOtherBetter: false };
-    return this.givenTrouble;
+    return this.givenDownReason;
   }
 
   term(): number {

@@ -30,7 +30,7 @@ export class Failover implements Members {
     for (const member of this.#choice.all) member.trust(ca);
   }
 
-  /** The time since a request last failed because no member was well. */
+  /** The time since a request last failed because no member was up. */
   sinceOutageMs(): number {
     return performance.now() - this.#outageAtMs;
   }
@@ -53,7 +53,7 @@ export class Failover implements Members {
     if (!isRepeatable) await within(lateMs + 1, choice.current.probe(freshProbeMs));
 
     do {
-      await choice.findWellMember(probeAgeMs);
+      await choice.findHealthyMember(probeAgeMs);
       if (request.signal?.aborted || choice.isClosed) throw new NoResponse("The request was cancelled.");
       const member = choice.bestExcept(tried);
       if (member === undefined) {
@@ -88,7 +88,7 @@ export class Failover implements Members {
       const { status, headers, body } = outcome;
       if (status < 500) {
         // A member that hears the leader but cannot reach it passes its probes.
-        if (fallback !== null && tried.has(choice.current) && member.health === healths.well)
+        if (fallback !== null && tried.has(choice.current) && member.health === healths.up)
           choice.moveTo(member);
         if (!isRepeatable || !isStale(headers) || !(await choice.hasBetterThan(member))) return outcome;
       } else {
@@ -101,9 +101,9 @@ export class Failover implements Members {
       if (fallback === null || status <= fallback.status) fallback = outcome;
     } while (performance.now() < giveUpAtMs);
 
-    if (choice.current.health !== healths.well) this.#outageAtMs = performance.now();
+    if (choice.current.health !== healths.up) this.#outageAtMs = performance.now();
     if (fallback !== null) return fallback;
-    throw new NoResponse(`No member responds. ${choice.troubles() || lastFailure}.`);
+    throw new NoResponse(`No member responds. ${choice.reasons() || lastFailure}.`);
   }
 }
 

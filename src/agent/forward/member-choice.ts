@@ -1,5 +1,5 @@
 /**
- * Which member gets the agent's requests. They stay with one member while it is well, so that indexes do not go back and
+ * Which member gets the agent's requests. They stay with one member while it is up, so that indexes do not go back and
  * forth. An agent without open requests probes no member.
  */
 
@@ -43,37 +43,37 @@ export class MemberChoice {
 
   bestExcept(tried: ReadonlySet<Member>): Member | undefined {
     const others = this.all.toSorted((left, right) => right.health - left.health);
-    return [this.#current, ...others].find((one) => !tried.has(one) && one.health !== healths.silent);
+    return [this.#current, ...others].find((one) => !tried.has(one) && one.health !== healths.down);
   }
 
   async hasBetterThan(member: Member): Promise<boolean> {
-    await within(lateMs, member.probe(member.health === healths.well ? 0 : freshProbeMs));
-    await this.findWellMember();
+    await within(lateMs, member.probe(member.health === healths.up ? 0 : freshProbeMs));
+    await this.findHealthyMember();
     return this.#current.health > member.health;
   }
 
-  /** Waits briefly for probes, unless the current member is well. */
-  async findWellMember(probeAgeMs = freshProbeMs): Promise<void> {
+  /** Waits briefly for probes, unless the current member is up. */
+  async findHealthyMember(probeAgeMs = freshProbeMs): Promise<void> {
     if (this.#isClosed) return;
     const [first] = this.all;
     if (first !== this.#current) void first!.probe(returnEveryMs);
-    if (this.#current.health === healths.well) return;
+    if (this.#current.health === healths.up) return;
     const found = Promise.withResolvers<void>();
     const probes = this.all.map(async (member) => {
       await member.probe(probeAgeMs);
-      if (member.health === healths.well) found.resolve();
+      if (member.health === healths.up) found.resolve();
     });
-    // In a long outage every request passes here, so known trouble gets little time.
-    const mayBeWell = this.all.some(({ health }) => health === healths.late || health === healths.well);
-    await within(mayBeWell ? lateMs : 50, Promise.race([found.promise, Promise.all(probes)]));
+    // In a long outage every request passes here, so members that are known to be down or stale get little time.
+    const mayBeUp = this.all.some(({ health }) => health === healths.unknown || health === healths.up);
+    await within(mayBeUp ? lateMs : 50, Promise.race([found.promise, Promise.all(probes)]));
   }
 
   #onHealth(member: Member): void {
     if (this.#isClosed) return;
     const isBack =
-      member === this.all[0] && member.health === healths.well && performance.now() >= this.#returnAtMs;
+      member === this.all[0] && member.health === healths.up && performance.now() >= this.#returnAtMs;
     if (isBack || member.health > this.#current.health) this.moveTo(member);
-    else if (member === this.#current && member.health !== healths.well)
+    else if (member === this.#current && member.health !== healths.up)
       for (const other of this.all) if (other !== member) void other.probe(0);
     for (const other of this.all)
       if (other.health < this.#current.health && (member === other || member === this.#current))
@@ -90,15 +90,15 @@ export class MemberChoice {
 
   #logChange(): void {
     const { health, url } = this.#current;
-    const isAway = this.all.every((one) => one.health === healths.silent);
+    const isAway = this.all.every((one) => one.health === healths.down);
     const state = isAway ? "away" : url.origin;
-    if (state === this.#logged || (!isAway && health !== healths.well)) return;
+    if (state === this.#logged || (!isAway && health !== healths.up)) return;
     this.#logged = state;
-    if (isAway) this.#logger.warn({ why: this.troubles() }, "no member responds");
+    if (isAway) this.#logger.warn({ why: this.reasons() }, "no member responds");
     else this.#logger.info({ url: url.origin }, "forwarding to member");
   }
 
-  troubles(): string {
-    return this.all.flatMap(({ url, trouble }) => (trouble ? `${url.origin}: ${trouble}` : [])).join("; ");
+  reasons(): string {
+    return this.all.flatMap(({ url, reason }) => (reason ? `${url.origin}: ${reason}` : [])).join("; ");
   }
 }

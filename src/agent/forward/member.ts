@@ -6,8 +6,8 @@ import { connectionFailure } from "../../base/lib/connection-failure.ts";
 import { readBody } from "../../base/net/read-body.ts";
 import type { MemberRequest, MemberResponse } from "./contract.ts";
 
-/** From worst to best. `late`: a probe is overdue. `stale`: it responds, but has no leader or is behind. */
-export const healths = { silent: 0, late: 1, stale: 2, well: 3 } as const;
+/** From worst to best. `unknown`: a probe is overdue. `stale`: it responds, but has no leader or is behind. */
+export const healths = { down: 0, unknown: 1, stale: 2, up: 3 } as const;
 type Health = (typeof healths)[keyof typeof healths];
 
 export const lateMs = 700;
@@ -29,9 +29,9 @@ export interface Attempt extends MemberRequest {
 
 export class Member {
   readonly url: URL;
-  health: Health = healths.late;
-  /** Why it is not well. */
-  trouble = "no response yet";
+  health: Health = healths.unknown;
+  /** Why it is not up. */
+  reason = "no response yet";
   readonly #pool: http.Agent;
   readonly #onHealth: (member: Member) => void;
   /** How to end each open attempt, and whether another member may get it then. */
@@ -64,28 +64,27 @@ export class Member {
 
   async #probe(): Promise<void> {
     const late = setTimeout(() => {
-      if (this.health !== healths.silent) this.#report(healths.late, "it responds slowly or not at all");
+      if (this.health !== healths.down) this.#report(healths.unknown, "it responds slowly or not at all");
     }, lateMs);
     const outcome = await this.attempt({ ...probeRequest, timeoutMs: silentMs });
     clearTimeout(late);
     this.#probing = null;
     this.#probedAtMs = performance.now();
     if ("failure" in outcome) {
-      this.#report(healths.silent, outcome.failure);
+      this.#report(healths.down, outcome.failure);
       // A member that refuses connections may be stopping, and still completes its writes.
       if (outcome.failure === timedOut) for (const end of this.#attempts.keys()) end(timedOut);
       return;
     }
     const { status, headers } = outcome;
     if (status >= 500 || isStale(headers)) this.#report(healths.stale, "it has no leader, or is behind");
-    else if (status === 200 || status === 429) this.#report(healths.well, "");
-    else
-      this.#report(healths.silent, `status ${status}. Check the port of --consul-listen, and http or https`);
+    else if (status === 200 || status === 429) this.#report(healths.up, "");
+    else this.#report(healths.down, `status ${status}. Check the port of --consul-listen, and http or https`);
   }
 
-  #report(health: Health, trouble: string): void {
+  #report(health: Health, reason: string): void {
     this.health = health;
-    this.trouble = trouble;
+    this.reason = reason;
     this.#onHealth(this);
   }
 
@@ -129,7 +128,7 @@ export class Member {
       if (head.status === 408)
         return settle({ failure: "the request did not arrive in time", wasSent: false });
       // A write needs a leader. So the agent's heartbeats save the members nearly all probes.
-      if (method === "PUT" && head.status === 200 && this.health === healths.well)
+      if (method === "PUT" && head.status === 200 && this.health === healths.up)
         this.#probedAtMs = performance.now();
       readBody(
         stream,
@@ -150,7 +149,7 @@ export class Member {
 
   /** Ends the open attempts that another member may get. */
   recall(): void {
-    for (const [end, isRepeatable] of this.#attempts) if (isRepeatable) end(this.trouble);
+    for (const [end, isRepeatable] of this.#attempts) if (isRepeatable) end(this.reason);
   }
 
   close(): void {

@@ -46,14 +46,20 @@ interface DiskFailure {
   readonly message: string;
 }
 
+/**
+ * Whether a member can serve clients, as it judges itself or as the leader sees it. `unknown`: it runs, but nothing
+ * confirms that it is in touch, as in an election. It must not be shown as healthy.
+ */
+export type MemberHealth = "up" | "down" | "unknown";
+
 /** Why a member has been unable to serve clients for some seconds. */
-export interface MemberTrouble {
-  readonly kind: keyof typeof troubles;
+export interface DownReason {
+  readonly kind: keyof typeof downReasons;
   /** Whether another member is known to be better off. A member that reaches no other one cannot know. */
   readonly isOtherBetter: boolean;
 }
 
-const troubles = {
+const downReasons = {
   removed: { code: "member_not_ready", words: "was removed from the cluster" },
   cutOff: { code: "member_cut_off", words: "knows no leader" },
   behind: { code: "member_behind", words: "is seconds behind the other members" },
@@ -64,8 +70,8 @@ const troubles = {
 } as const;
 
 /** Continues "This member". */
-export function troubleInWords({ kind }: MemberTrouble): string {
-  return troubles[kind].words;
+export function downReasonInWords({ kind }: DownReason): string {
+  return downReasons[kind].words;
 }
 
 export interface MemberFacts {
@@ -94,7 +100,7 @@ export interface MemberFacts {
   readonly recentLagMs: number;
   readonly diskStallMs: number;
   readonly stopping: boolean;
-  readonly trouble: MemberTrouble | null;
+  readonly downReason: DownReason | null;
 }
 
 export function readinessChecks(facts: MemberFacts): ReadinessCheck[] {
@@ -125,9 +131,9 @@ export function readinessChecks(facts: MemberFacts): ReadinessCheck[] {
 }
 
 /** When no member is better off, a load balancer must keep this one. */
-function servingChecks({ trouble }: MemberFacts): readonly ReadinessCheck[] {
-  if (trouble?.isOtherBetter !== true) return [];
-  const { code, words } = troubles[trouble.kind];
+function servingChecks({ downReason }: MemberFacts): readonly ReadinessCheck[] {
+  if (downReason?.isOtherBetter !== true) return [];
+  const { code, words } = downReasons[downReason.kind];
   return [failed("serving", code, `this member ${words}, and sends its clients away`)];
 }
 

@@ -6,6 +6,7 @@
  * because the simulator could not control their order.
  */
 
+import type { MemberHealth } from "../../api/diagnosis/member.ts";
 import type { endingReasons } from "../../base/lib/ending-reasons.ts";
 import type { MemoryUse } from "../../api/diagnosis/capacity.ts";
 import type { Message } from "../raft/messages.ts";
@@ -128,13 +129,11 @@ export interface MemberReport {
   readonly memory?: MemoryReport | undefined;
   readonly serving?: ServingReport | undefined;
   readonly peerTls?: PeerTlsReport | undefined;
-  readonly standing?: Standing | undefined;
+  /** By its own judgement. */
+  readonly health?: MemberHealth | undefined;
   /** The voters that it cannot dial. */
   readonly unreached?: readonly NodeId[] | undefined;
 }
-
-/** Whether a member can serve clients. `unsure`: it cannot at the moment, which may pass, as in an election. */
-export type Standing = "well" | "unsure" | "troubled";
 
 /** How a member talks to the others. */
 export interface PeerTlsReport {

@@ -1,6 +1,6 @@
 /** A running member, as the HTTP API and the other protocols see it. `Replica` implements it. */
 
-import type { MemberTrouble } from "../../api/diagnosis/member.ts";
+import type { DownReason } from "../../api/diagnosis/member.ts";
 import type { ReadinessCheck } from "../../api/types.ts";
 import type { RaftStatus } from "../raft/io.ts";
 import { stalenessUnknownMs } from "../raft/staleness.ts";
@@ -100,7 +100,7 @@ export interface RegistryMember {
   /** Whether clients from before this member's restart may still be reconnecting. */
   hasJustRestarted(): boolean;
   /** Why this member cannot serve clients; null while it can. */
-  trouble(): MemberTrouble | null;
+  downReason(): DownReason | null;
   /** This member's estimate of cluster time, milliseconds. */
   clusterNow(): number;
   /** How long a registration waits at present before it is sent to the leader, milliseconds. */

@@ -8,7 +8,7 @@
  */
 
 import type { ReadinessCheck } from "../../api/types.ts";
-import { readinessChecks, type MemberTrouble } from "../../api/diagnosis/member.ts";
+import { readinessChecks, type DownReason } from "../../api/diagnosis/member.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Effect, MembershipChange, RaftEvent, RaftStatus } from "../raft/io.ts";
 import type { Message } from "../raft/messages.ts";
@@ -348,8 +348,8 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.#driver.staleMs;
   }
 
-  trouble(): MemberTrouble | null {
-    return this.#health.trouble;
+  downReason(): DownReason | null {
+    return this.#health.downReason;
   }
 
   /** The leader's own clock; elsewhere the last stamp in the log plus the time since, within limits. */
@@ -388,7 +388,7 @@ export class Replica implements RegistryMember, PeerHandler {
       recentLagMs: this.#measurements.recentLagMs,
       diskStallMs: settings.diskStallMs,
       stopping: this.#isStopping,
-      trouble: this.trouble(),
+      downReason: this.downReason(),
     });
     return [...checks, ...this.capacity.checks(), ...this.#stateHashes.checks()];
   }

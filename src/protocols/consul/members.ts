@@ -2,7 +2,7 @@
 
 import { aliveCheckId } from "../../base/lib/reserved.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
-import type { MemberHealth } from "../../serving/member-health.ts";
+import type { MemberHealth } from "../../api/diagnosis/member.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { aliveCheckOf, hasLivingAgent } from "../../state/registry/agents.ts";
 import { nodesPlace } from "../../state/registry/model.ts";

@@ -1,7 +1,8 @@
 /** The members of the cluster, as Consul describes its servers. */
 
+import type { MemberHealth } from "../../api/diagnosis/member.ts";
 import { hostOfUrl } from "../../base/lib/host-and-port.ts";
-import { membersWithHealth, type MemberHealth } from "../../serving/member-health.ts";
+import { membersWithHealth } from "../../serving/member-health.ts";
 import type { MemberFacts } from "../../serving/member.ts";
 
 export interface Server {

@@ -43,7 +43,7 @@ export async function survey(core: ServingCore) {
     services,
     problems,
     ending,
-    holds: member.trouble()?.isOtherBetter === true ? [] : holdsOf(cluster),
+    holds: member.downReason()?.isOtherBetter === true ? [] : holdsOf(cluster),
   };
 }
 

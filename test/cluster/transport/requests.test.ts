@@ -50,7 +50,7 @@ const requests: readonly PeerRequest[] = [
       isSpaceShort: false,
       lagMs: 0,
       checkpoints: [],
-      standing: "troubled",
+      health: "down",
       unreached: ["n3"],
     },
   },
@@ -151,6 +151,17 @@ test.each(requests)("a request is the same after encoding and decoding: $kind", 
 
 test.each(replies)("a reply is the same after encoding and decoding: $kind", (reply) => {
   expect(decodeResponse(encodeResponse(reply), frameBytesMax)).toEqual(reply);
+});
+
+test.each([
+  ["up", "well"],
+  ["unknown", "unsure"],
+  ["down", "troubled"],
+] as const)("the health %s is sent as %s, which released members know", (health, word) => {
+  const report = { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [], health };
+  const bytes = encodeRequest({ kind: "report", report });
+  expect(bytes.includes(word)).toBe(true);
+  expect(decodeRequest(bytes, frameBytesMax)).toEqual({ kind: "report", report });
 });
 
 const noBytes = new Uint8Array();

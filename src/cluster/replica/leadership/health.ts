@@ -1,10 +1,10 @@
 /**
  * Members report their health to each other once a second. From these reports a leader decides whether another member
  * should lead (`fitness.ts`), every member whether the registry may grow (`disk-space.ts`, `capacity.ts`),
- * whether its state is right (`state-hashes.ts`), and whether its clients should leave (`trouble.ts`).
+ * whether its state is right (`state-hashes.ts`), and whether its clients should leave (`self-check.ts`).
  */
 
-import type { MemberTrouble } from "../../../api/diagnosis/member.ts";
+import type { DownReason } from "../../../api/diagnosis/member.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import { isInForce } from "../../../state/common/versions.ts";
@@ -18,7 +18,7 @@ import type { Measurements } from "./measurements.ts";
 import type { StateHashes } from "./state-hashes.ts";
 import { successors, type Successor } from "./successors.ts";
 import { TransferAttempts } from "./transfer-attempts.ts";
-import { TroubleJudge } from "./trouble.ts";
+import { SelfCheck } from "./self-check.ts";
 
 /** How long a report is valid, in intervals of reports. */
 const validIntervals = 5;
@@ -41,7 +41,7 @@ export class Health {
   readonly #capacity: Capacity;
   readonly #stateHashes: StateHashes;
   readonly #attempts: TransferAttempts;
-  readonly #judge: TroubleJudge;
+  readonly #selfCheck: SelfCheck;
   readonly #reports = new Map<NodeId, { readonly report: MemberReport; readonly atMs: number }>();
   readonly #asked = new Set<NodeId>();
   #lastReportsMs = -Infinity;
@@ -67,11 +67,11 @@ export class Health {
     this.#stateHashes = stateHashes;
     const { electionTicks, tickMs } = options.settings.raft;
     this.#attempts = new TransferAttempts(electionTicks * tickMs);
-    this.#judge = new TroubleJudge(options, driver);
+    this.#selfCheck = new SelfCheck(options, driver);
   }
 
-  get trouble(): MemberTrouble | null {
-    return this.#judge.trouble;
+  get downReason(): DownReason | null {
+    return this.#selfCheck.downReason;
   }
 
   /** The member whose lack of disk space keeps the registry from growing; null when it may grow. */
@@ -87,7 +87,7 @@ export class Health {
   /** Once a turn. */
   tick(nowMs: number): void {
     this.#measurements.turn(nowMs);
-    this.#judge.tick(nowMs);
+    this.#selfCheck.tick(nowMs);
     const isDue = nowMs - this.#lastReportsMs >= this.#options.settings.reportIntervalMs;
     if (isDue) {
       this.#lastReportsMs = nowMs;
@@ -131,10 +131,10 @@ export class Health {
     const { self, ports, settings } = this.#options;
     const oldestMs = ports.clock.monotonicMs() - 2 * settings.reportIntervalMs;
     const isTroubled = (id: NodeId): boolean => {
-      if (id === self.id) return this.trouble !== null || (this.#measurements.lagMs ?? 0) >= troubleLagMs;
+      if (id === self.id) return this.downReason !== null || (this.#measurements.lagMs ?? 0) >= troubleLagMs;
       const known = this.#reports.get(id);
       if (known === undefined || known.atMs < oldestMs || !ports.peers.connection(id).connected) return true;
-      if (known.report.standing === "troubled") return true;
+      if (known.report.health === "down") return true;
       return (known.report.lagMs ?? 0) >= troubleLagMs || (known.report.writeMs ?? 0) >= settings.diskStallMs;
     };
     return this.#driver.core.membership.members.map(({ id }) => id).filter(isTroubled);
@@ -151,7 +151,7 @@ export class Health {
 
   /** The report of this member to the others. */
   report(): MemberReport {
-    const hasStanding = isInForce("standingReports", this.#applier.registry);
+    const reportsHealth = isInForce("standingReports", this.#applier.registry);
     const hasConnections = isInForce("connectionReports", this.#applier.registry);
     return {
       writeMs: this.#measurements.writeMs,
@@ -161,8 +161,8 @@ export class Health {
       memory: this.#capacity.report,
       serving: hasConnections ? this.localServing?.() : undefined,
       peerTls: hasConnections ? this.#options.ports.peers.tlsReport?.() : undefined,
-      standing: hasStanding ? this.#judge.standing : undefined,
-      unreached: hasStanding
+      health: reportsHealth ? this.#selfCheck.health : undefined,
+      unreached: reportsHealth
         ? this.#driver.core.membership.voters.filter((id) => !this.#reaches(id))
         : undefined,
     };
@@ -181,13 +181,13 @@ export class Health {
       this.#asked.delete(id);
       if (outcome.kind === "response" && outcome.response.kind === "report")
         this.#received(id, outcome.response.report);
-      else this.#judge.asked(id, null);
+      else this.#selfCheck.asked(id, null);
     });
   }
 
   #received(from: NodeId, report: MemberReport): void {
     this.#reports.set(from, { report, atMs: this.#options.ports.clock.monotonicMs() });
-    this.#judge.asked(from, report);
+    this.#selfCheck.asked(from, report);
     if (report.memory !== undefined) this.#capacity.received(from, report.memory);
     this.#stateHashes.compare(new Map([...this.#reports].map(([id, each]) => [id, each.report.checkpoints])));
   }
@@ -197,7 +197,7 @@ export class Health {
     for (const [id, { atMs }] of this.#reports) {
       if (nowMs - atMs <= validMs) continue;
       this.#reports.delete(id);
-      this.#judge.asked(id, null);
+      this.#selfCheck.asked(id, null);
     }
   }
 

@@ -20,6 +20,10 @@ import type {
 } from "../../replica/ports.ts";
 import { decodeFrames, encodeFrame } from "./frames.ts";
 
+/** Released members send and expect these words. */
+const healthToWire = { up: "well", unknown: "unsure", down: "troubled" } as const;
+const healthFromWire = { well: "up", unsure: "unknown", troubled: "down" } as const;
+
 export function encodeRequest(request: PeerRequest): Buffer {
   return encodeFrame(encode(requestToArray(request)));
 }
@@ -330,7 +334,7 @@ function reportFields({
   memory,
   serving,
   peerTls,
-  standing,
+  health,
   unreached,
 }: MemberReport): readonly unknown[] {
   const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
@@ -338,7 +342,7 @@ function reportFields({
     memory === undefined ? null : [memory.kind, memory.usedBytes, memory.limitBytes, memory.stateBytes],
     serving === undefined ? null : [serving.isReady, serving.uptimeMs, serving.subscriptions],
     peerTls === undefined ? null : [peerTls.mode, peerTls.reached],
-    standing === undefined ? null : [standing],
+    health === undefined ? null : [healthToWire[health]],
     unreached === undefined ? null : [unreached],
   ];
   // Older members refuse a field that they do not know, even a null.
@@ -370,7 +374,7 @@ function readReport(fields: FieldReader): MemberReport {
       mode: tls.oneOf(["plain", "both", "tls"]),
       reached: tls.list("members", (item) => item.text()),
     })),
-    standing: optional("standing", (standing) => standing.oneOf(["well", "unsure", "troubled"])),
+    health: optional("standing", (health) => healthFromWire[health.oneOf(Object.values(healthToWire))]),
     unreached: optional("unreached", (unreached) => unreached.list("members", (item) => item.text())),
   };
 }

@@ -16,84 +16,84 @@ function aCluster(commandVersions = {}) {
   const member = cluster.replica(follower);
   const reported = (): unknown => {
     const report = { writeMs: null, isSpaceShort: false, lagMs: null, checkpoints: [] };
-    let standing: unknown;
+    let health: unknown;
     member.handleRequest(leader, { kind: "report", report }, (response) => {
-      if (response.kind === "report") ({ standing } = response.report);
+      if (response.kind === "report") ({ health } = response.report);
     });
-    return standing;
+    return health;
   };
   /** All judgements of all members in the next minute. */
-  const troubles = () =>
+  const downReasons = () =>
     Array.from({ length: 600 }).flatMap(() => {
       cluster.time.runFor(100);
-      return cluster.running.flatMap((id) => cluster.replica(id).trouble() ?? []);
+      return cluster.running.flatMap((id) => cluster.replica(id).downReason() ?? []);
     });
-  return { cluster, leader, follower, other, member, reported, troubles };
+  return { cluster, leader, follower, other, member, reported, downReasons };
 }
 
 test("a follower whose disk hangs is behind and reports it, until it has caught up", () => {
   const { cluster, follower, member, reported } = aCluster();
   cluster.disks.get(follower)!.isHanging = true;
   cluster.time.runFor(7_000);
-  expect([member.trouble(), reported()]).toEqual([{ kind: "behind", isOtherBetter: true }, "troubled"]);
+  expect([member.downReason(), reported()]).toEqual([{ kind: "behind", isOtherBetter: true }, "down"]);
   cluster.disks.get(follower)!.isHanging = false;
   cluster.time.runFor(1_000);
-  expect([member.trouble(), reported()]).toEqual([null, "well"]);
+  expect([member.downReason(), reported()]).toEqual([null, "up"]);
 });
 
 test("a follower that hears the leader, but cannot dial it, is not ready", () => {
   const { cluster, leader, member } = aCluster();
   cluster.canDial = (to) => to !== leader;
   cluster.time.runFor(3_500);
-  expect(member.trouble()).toEqual({ kind: "cannotForward", isOtherBetter: true });
+  expect(member.downReason()).toEqual({ kind: "cannotForward", isOtherBetter: true });
   expect(member.readiness().filter(({ ok }) => !ok)).toMatchObject([
     { name: "serving", code: "member_cut_off" },
   ]);
-  expect(cluster.replica(leader).trouble()).toBe(null);
+  expect(cluster.replica(leader).downReason()).toBe(null);
 });
 
 test("a member that is cut off knows of a better one only while it reaches that one", () => {
   const { cluster, leader, follower, member } = aCluster();
   cluster.cut(leader, follower);
   cluster.time.runFor(6_000);
-  expect(member.trouble()).toEqual({ kind: "cutOff", isOtherBetter: true });
+  expect(member.downReason()).toEqual({ kind: "cutOff", isOtherBetter: true });
   cluster.isolate(follower);
   cluster.time.runFor(3_000);
-  expect(member.trouble()).toEqual({ kind: "cutOff", isOtherBetter: false });
+  expect(member.downReason()).toEqual({ kind: "cutOff", isOtherBetter: false });
 });
 
 test("a removed member knows that the others are better off", () => {
   const { cluster, leader, follower, member } = aCluster();
   cluster.replica(leader).admin.changeMembership({ kind: "remove", id: follower }, 5_000, () => {});
   cluster.time.runFor(8_000);
-  expect(member.trouble()).toEqual({ kind: "removed", isOtherBetter: true });
+  expect(member.downReason()).toEqual({ kind: "removed", isOtherBetter: true });
 });
 
-test("an election and a lack of disk space are no trouble", () => {
-  const { cluster, leader, troubles } = aCluster();
+test("neither an election nor a lack of disk space makes a member down", () => {
+  const { cluster, leader, downReasons } = aCluster();
   cluster.freeBytes = () => 1;
   cluster.crash(leader);
-  expect(troubles()).toEqual([]);
+  expect(downReasons()).toEqual([]);
 });
 
 test("when all disks are slow, no member is better off than the slowest", () => {
-  const { cluster, follower, troubles } = aCluster();
+  const { cluster, follower, downReasons } = aCluster();
   for (const [id, disk] of cluster.disks) disk.syncMs = id === follower ? 7_000 : 3_000;
-  expect(new Set(troubles().map(({ isOtherBetter }) => isOtherBetter))).toEqual(new Set([false]));
+  expect(new Set(downReasons().map(({ isOtherBetter }) => isOtherBetter))).toEqual(new Set([false]));
 });
 
 test("when no leader can be elected, no member is better off", () => {
-  const { cluster, troubles } = aCluster();
+  const { cluster, downReasons } = aCluster();
   cluster.messageFilter = () => false;
-  expect(new Set(troubles().map(({ isOtherBetter }) => isOtherBetter))).toEqual(new Set([false]));
+  expect(new Set(downReasons().map(({ isOtherBetter }) => isOtherBetter))).toEqual(new Set([false]));
 });
 
-test("beside an older member, reports have no standing, and readiness shows who is better off", () => {
+test("beside an older member, reports have no health, and readiness shows who is better off", () => {
   const { cluster, follower, other, member, reported } = aCluster({ n1: versionBefore("standingReports") });
   cluster.replica(other).setServingReport(() => ({ isReady: true, uptimeMs: 0, subscriptions: 0 }));
   cluster.disks.get(follower)!.isHanging = true;
   cluster.time.runFor(7_000);
-  expect([member.trouble(), reported()]).toEqual([{ kind: "behind", isOtherBetter: true }, undefined]);
+  expect([member.downReason(), reported()]).toEqual([{ kind: "behind", isOtherBetter: true }, undefined]);
 });
 
 test("the leader holds the leases of a member that cannot forward renewals", () => {

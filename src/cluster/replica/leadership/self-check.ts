@@ -1,17 +1,17 @@
 /**
  * Judges whether this member can serve clients, and whether another one is better off. Readiness, `doctor`, the health
- * reports and every port go by this. A lack of disk space or memory is no trouble here, because renewals still work.
+ * reports and every port go by this. A lack of disk space or memory does not count here, because renewals still work.
  */
 
-import type { MemberTrouble } from "../../../api/diagnosis/member.ts";
+import type { DownReason, MemberHealth } from "../../../api/diagnosis/member.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
-import type { MemberReport, Standing } from "../ports.ts";
+import type { MemberReport } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import { timesBetter } from "./fitness.ts";
 
-/** A symptom is trouble once it has lasted this long. An election or a new connection takes less. */
-export const troubleAfterMs = 3_000;
+/** A member is down once a symptom has lasted this long. An election or a new connection takes less. */
+export const downAfterMs = 3_000;
 
 /** Data that is older than this, beyond the heartbeats that confirm it, is a symptom. */
 const behindMs = 2_000;
@@ -22,27 +22,27 @@ const reportsJudged = 3;
 /** A cause comes before its consequences. */
 const kinds = ["removed", "cutOff", "behind", "cannotForward"] as const;
 
-export class TroubleJudge {
+export class SelfCheck {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   /** The present symptoms, and when each was first seen. */
-  readonly #sinceMs = new Map<MemberTrouble["kind"], number>();
+  readonly #sinceMs = new Map<DownReason["kind"], number>();
   /** The latest reports of the members that respond. */
   readonly #others = new Map<NodeId, readonly MemberReport[]>();
-  #trouble: MemberTrouble | null = null;
+  #downReason: DownReason | null = null;
 
   constructor(options: ReplicaOptions, driver: RaftDriver) {
     this.#options = options;
     this.#driver = driver;
   }
 
-  get trouble(): MemberTrouble | null {
-    return this.#trouble;
+  get downReason(): DownReason | null {
+    return this.#downReason;
   }
 
-  get standing(): Standing {
-    if (this.#trouble !== null) return "troubled";
-    return this.#sinceMs.size === 0 ? "well" : "unsure";
+  get health(): MemberHealth {
+    if (this.#downReason !== null) return "down";
+    return this.#sinceMs.size === 0 ? "up" : "unknown";
   }
 
   /** `report`: null if the member has not responded. */
@@ -57,11 +57,11 @@ export class TroubleJudge {
       if (!this.#hasSymptom(kind)) this.#sinceMs.delete(kind);
       else if (!this.#sinceMs.has(kind)) this.#sinceMs.set(kind, nowMs);
     }
-    const kind = kinds.find((one) => nowMs - (this.#sinceMs.get(one) ?? nowMs) >= troubleAfterMs);
-    this.#trouble = kind === undefined ? null : { kind, isOtherBetter: this.#isOtherBetter(kind) };
+    const kind = kinds.find((one) => nowMs - (this.#sinceMs.get(one) ?? nowMs) >= downAfterMs);
+    this.#downReason = kind === undefined ? null : { kind, isOtherBetter: this.#isOtherBetter(kind) };
   }
 
-  #hasSymptom(kind: MemberTrouble["kind"]): boolean {
+  #hasSymptom(kind: DownReason["kind"]): boolean {
     const { core, isLeader, nowMs } = this.#driver;
     const { ports, settings } = this.#options;
     switch (kind) {
@@ -79,19 +79,19 @@ export class TroubleJudge {
     }
   }
 
-  #isOtherBetter(kind: MemberTrouble["kind"]): boolean {
+  #isOtherBetter(kind: DownReason["kind"]): boolean {
     if (kind === "removed") return true;
     // The leader cannot be asked, but its heartbeats show that it has a quorum.
     if (kind === "cannotForward") return !this.#sinceMs.has("behind");
     // When all members are slow, they take turns at being behind, and a client gains nothing by moving.
     const slowMs = this.#driver.staleMs / timesBetter;
     const isBetter = (report: MemberReport): boolean =>
-      isWell(report) && Math.max(report.writeMs ?? 0, report.lagMs ?? 0) <= slowMs;
+      isUp(report) && Math.max(report.writeMs ?? 0, report.lagMs ?? 0) <= slowMs;
     return this.#others.values().some((all) => all.length === reportsJudged && all.every(isBetter));
   }
 }
 
 /** During an upgrade, members report only their readiness. */
-function isWell({ standing, serving }: MemberReport): boolean {
-  return standing === undefined ? serving?.isReady === true : standing === "well";
+function isUp({ health, serving }: MemberReport): boolean {
+  return health === undefined ? serving?.isReady === true : health === "up";
 }
