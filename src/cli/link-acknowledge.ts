@@ -1,7 +1,13 @@
 /** `rollcall links acknowledge`: copies the digests of a link's notes from its process' registration into its record. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { acknowledgedMax, acknowledgementsIn, linkOf, recordId, troublesOf } from "../api/diagnosis/links.ts";
+import {
+  acknowledgedMax,
+  acknowledgementsIn,
+  linkOf,
+  recordId,
+  whyNotWorking,
+} from "../api/diagnosis/links.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
 import { rollcall } from "../base/lib/own-command.ts";
@@ -28,7 +34,7 @@ export async function acknowledge({ api, printDone }: Context, name: string): Pr
     link.state === "stale" ||
     link.report.flows.some(({ pending }) => pending === null)
   )
-    throw refusal(troublesOf(link, Date.now()).join(" "));
+    throw refusal(whyNotWorking(link, Date.now()).join(" "));
   if (link.report.acknowledged === undefined)
     throw refusal("The link's process is of an earlier release. Restart it with this release.");
   const { stored, open } = acknowledgementsIn(await instancesOf(api, name));

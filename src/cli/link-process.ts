@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { createSecureContext } from "node:tls";
 import { Registry, RegistryError } from "../client/registry.ts";
-import { troublesOf, type Link } from "../api/diagnosis/links.ts";
+import { whyNotWorking, type Link } from "../api/diagnosis/links.ts";
 import { hostAndPort, type HostAndPort } from "../base/lib/host-and-port.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { rollcall } from "../base/lib/own-command.ts";
@@ -143,7 +143,7 @@ export async function reverse(context: Context, name: string, { force = false })
 async function doubtAboutKeys({ api }: Context, link: Link): Promise<string | null> {
   // Copying does not matter here: the comparison is newer than the report.
   if (link.state === "stopped" || link.state === "stale" || link.report?.missingRights?.length)
-    return troublesOf(link, Date.now()).join(" ");
+    return whyNotWorking(link, Date.now()).join(" ");
   if (link.report?.missingRights === null) return "The link has not tested its rights yet.";
   const answer = await ask(api, link, "comparison");
   if (typeof answer === "string") return answer;

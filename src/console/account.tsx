@@ -8,7 +8,7 @@ import { FormDialog, useRequests } from "./form-dialog.tsx";
 import { beginSignIn, loginChoices, type Choices } from "./sign-in.ts";
 
 export function Account({ app }: { readonly app: App }) {
-  const { access, trouble } = app.live;
+  const { access, failure } = app.live;
   if (access === null) return null;
   if (access.login !== undefined) return <SignedIn app={app} />;
   if (token.get() !== null)
@@ -17,7 +17,7 @@ export function Account({ app }: { readonly app: App }) {
         Log out {access.name}
       </button>
     );
-  return access.name === anonymousName && trouble?.error.code !== "unauthenticated" ? (
+  return access.name === anonymousName && failure?.error.code !== "unauthenticated" ? (
     <LogIn app={app} />
   ) : null;
 }

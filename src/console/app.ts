@@ -96,7 +96,7 @@ export class App {
   }
 
   #changed(): void {
-    if (this.live.trouble?.error.code === "unauthenticated" && loginSecret() !== null) {
+    if (this.live.failure?.error.code === "unauthenticated" && loginSecret() !== null) {
       forgetSecret();
       this.reconnect();
       this.isLoggingIn = true;

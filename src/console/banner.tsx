@@ -7,12 +7,12 @@ import { isForBanner, isPersistent, problemsOfCluster } from "./cluster-state.ts
 import { Mark } from "./marks.tsx";
 
 export function Banner({ app }: { readonly app: App }) {
-  const { cluster, trouble } = app.live;
+  const { cluster, failure } = app.live;
   const verdict = worstFirst(problemsOfCluster(app.live)).find((one) =>
     isForBanner(one, app.route.namespace),
   );
   // The login page says how to get access.
-  const isRefused = trouble !== null && isPersistent(trouble) && trouble.error.code !== "unauthenticated";
+  const isRefused = failure !== null && isPersistent(failure) && failure.error.code !== "unauthenticated";
   if (verdict === undefined && !isRefused) return <div role="status" />;
   const isCritical = verdict?.severity === "critical";
   return (
@@ -26,7 +26,7 @@ export function Banner({ app }: { readonly app: App }) {
         <div>
           {isCritical && <strong>Critical: </strong>}
           <strong>{verdict?.problem ?? "You may not see this."}</strong>{" "}
-          {verdict?.advice ?? trouble?.error.message}
+          {verdict?.advice ?? failure?.error.message}
           {verdict?.member !== undefined && cluster !== null && <OtherConsoles cluster={cluster} />}
         </div>
       </div>

@@ -13,32 +13,32 @@ interface Known {
   readonly cluster: Cluster | null;
   readonly staleMs: number;
   /** Null while the member responds. */
-  readonly trouble: Trouble | null;
+  readonly failure: RequestFailure | null;
   /** When something came from the member, by this browser's clock. */
   readonly heardMs: number;
 }
 
-interface Trouble {
+interface RequestFailure {
   readonly sinceMs: number;
   readonly error: { readonly status: number; readonly message: string };
 }
 
 /** The same problems as `rollcall doctor` has, as far as one member knows them: this page may not ask the others. */
-export function problemsOfCluster({ cluster, staleMs, trouble, heardMs }: Known): readonly Verdict[] {
+export function problemsOfCluster({ cluster, staleMs, failure, heardMs }: Known): readonly Verdict[] {
   // A refusal (4xx) says nothing about the cluster.
   if (
-    trouble !== null &&
-    isPersistent(trouble) &&
-    (trouble.error.status === 0 || trouble.error.status >= 500)
+    failure !== null &&
+    isPersistent(failure) &&
+    (failure.error.status === 0 || failure.error.status >= 500)
   ) {
-    const { status, message } = trouble.error;
+    const { status, message } = failure.error;
     const why = status === 0 ? "does not answer." : `is not ready. ${message}`;
     return [memberLost(cluster?.member ?? "This member", why, new Date(heardMs).toLocaleTimeString())];
   }
   return cluster === null ? [] : problemsSeenByOne(cluster, staleMs);
 }
 
-export function isPersistent({ sinceMs }: Trouble): boolean {
+export function isPersistent({ sinceMs }: RequestFailure): boolean {
   return Date.now() - sinceMs > patienceMs;
 }
 

@@ -24,7 +24,7 @@ const reconnectBounds = { firstMs: 300, maxMs: 3_000 };
 
 export type Access = Omit<Json<"caller">, "grants" | "rights"> & { readonly grants: readonly Grant[] };
 
-export interface Trouble {
+export interface RequestFailure {
   /** Since when, by this browser's clock. */
   readonly sinceMs: number;
   readonly error: ApiError;
@@ -48,7 +48,7 @@ export class Live {
   /** How old the member's data may be, milliseconds. */
   staleMs = 0;
   /** Null while the member responds. */
-  trouble: Trouble | null = null;
+  failure: RequestFailure | null = null;
   /** When something came from the member, by this browser's clock. */
   heardMs = Date.now();
 
@@ -213,13 +213,13 @@ export class Live {
 
   #heard(): void {
     this.heardMs = Date.now();
-    this.trouble = null;
+    this.failure = null;
   }
 
   #failed(error: unknown): void {
     // When a stream breaks, the next request shows whether the member is still there.
     if (this.#isOver || document.hidden || !(error instanceof ApiError)) return;
-    this.trouble = { sinceMs: this.trouble?.sinceMs ?? Date.now(), error };
+    this.failure = { sinceMs: this.failure?.sinceMs ?? Date.now(), error };
     this.#onChange();
   }
 }

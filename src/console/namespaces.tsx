@@ -22,7 +22,7 @@ export interface OtherNamespaces {
   /** False until the member has responded, while it fails to, and if there is more than one page. */
   readonly areKnown: boolean;
   /** Those with a service that needs attention. */
-  readonly troubled: Json<"namespaces">["namespaces"];
+  readonly withProblems: Json<"namespaces">["namespaces"];
 }
 
 export function useOtherNamespaces(own: string): OtherNamespaces {
@@ -33,7 +33,7 @@ export function useOtherNamespaces(own: string): OtherNamespaces {
   return {
     names: others.map(({ name }) => name),
     areKnown: response !== null && error === null && response.next === undefined,
-    troubled: others.filter(({ unhealthy = 0 }) => unhealthy > 0),
+    withProblems: others.filter(({ unhealthy = 0 }) => unhealthy > 0),
   };
 }
 
@@ -69,19 +69,19 @@ export function useServicesIn(
   };
 }
 
-export function TroubledNamespaces({ troubled }: Pick<OtherNamespaces, "troubled">) {
-  if (troubled.length === 0) return null;
+export function NamespacesWithProblems({ withProblems }: Pick<OtherNamespaces, "withProblems">) {
+  if (withProblems.length === 0) return null;
   return (
     <div class="problem elsewhere">
       <Mark sign="suspect" />
       <div>
-        {troubled.slice(0, namedMax).map(({ name, unhealthy = 0 }) => (
+        {withProblems.slice(0, namedMax).map(({ name, unhealthy = 0 }) => (
           <p key={name}>
             <a href={writeRoute({ namespace: name })}>Namespace {name}</a>: {counted(unhealthy, "service")}{" "}
             {unhealthy === 1 ? "needs" : "need"} attention.
           </p>
         ))}
-        {troubled.length > namedMax && <p>And {troubled.length - namedMax} more.</p>}
+        {withProblems.length > namedMax && <p>And {withProblems.length - namedMax} more.</p>}
       </div>
     </div>
   );

@@ -6,7 +6,7 @@
 import { heldAmong } from "../api/diagnosis/held.ts";
 import type { HeldJson, InstanceJson, Json, ServiceJson } from "../api/types.ts";
 import { healthOf, isStopped, problemsOfService, type Health } from "../api/diagnosis/service.ts";
-import { isTrouble, type Verdict } from "../api/diagnosis/verdict.ts";
+import { needsAttention, type Verdict } from "../api/diagnosis/verdict.ts";
 import { noInstances } from "../base/lib/instance-counts.ts";
 import type { TrafficSplitJson } from "../base/lib/traffic-split.ts";
 import { compareNames } from "./order.ts";
@@ -66,7 +66,7 @@ export class Service {
   }
 
   get needsAttention(): boolean {
-    return this.problems.some(isTrouble);
+    return this.problems.some(needsAttention);
   }
 
   get facts(): ServiceJson {

@@ -20,7 +20,7 @@ function known(
   picture: Cluster,
   more: Partial<Parameters<typeof problemsOfCluster>[0]> = {},
 ): Parameters<typeof problemsOfCluster>[0] {
-  return { cluster: picture, staleMs: 0, trouble: null, heardMs: Date.now(), ...more };
+  return { cluster: picture, staleMs: 0, failure: null, heardMs: Date.now(), ...more };
 }
 
 test("a healthy cluster says what it can lose, and what happens when one member stops", () => {
@@ -62,11 +62,11 @@ test("a member that is cut off says so, and does not claim that the others are d
 
 test("a page whose member died does not call the cluster healthy", () => {
   const healthy = cluster([member("n1", { role: "leader" }), member("n2"), member("n3")]);
-  const trouble = {
+  const failure = {
     sinceMs: Date.now() - 10_000,
     error: { status: 0, message: "The member does not answer." },
   };
-  const problems = problemsOfCluster(known(healthy, { trouble }));
+  const problems = problemsOfCluster(known(healthy, { failure }));
   expect(problems).toMatchObject([{ code: "no_answer", member: "n1", state: "no answer" }]);
   expect(headline(healthy, problems)).toBe("n1 does not answer");
 });

@@ -11,7 +11,7 @@ import { heldCheck, onHolds } from "./holds.ts";
 import { onPeerTls } from "./peer-tls.ts";
 import { fasterDisk, moreCpu, onSpeed } from "./speed.ts";
 import { adviceOnDifference } from "./states.ts";
-import { verdict, isTrouble, type Code, type Verdict } from "./verdict.ts";
+import { verdict, needsAttention, type Code, type Verdict } from "./verdict.ts";
 
 /** One address, and the response from there. */
 export type View =
@@ -477,7 +477,7 @@ export function headline(cluster: Cluster, verdicts: readonly Verdict[]): string
   if (lost !== undefined) return `${lost} does not answer`;
   const words = toleranceInWords(cluster, verdicts);
   const sentence = words.charAt(0).toUpperCase() + words.slice(1);
-  return verdicts.some(isTrouble) ? sentence : `Healthy. ${sentence}`;
+  return verdicts.some(needsAttention) ? sentence : `Healthy. ${sentence}`;
 }
 
 /** How many more members the cluster can lose. */

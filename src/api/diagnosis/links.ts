@@ -159,7 +159,7 @@ export function isIncomplete({ missingRights, notes, flows }: LinkReport): boole
 }
 
 /** Why the link does not do its work now, in sentences. */
-export function troublesOf({ state, report }: Link, nowMs: number): readonly string[] {
+export function whyNotWorking({ state, report }: Link, nowMs: number): readonly string[] {
   if (report === null) return ["No process of this link works, so its copies are not updated."];
   const failures = report.failures.map(
     ({ name, since, reason }) =>
@@ -178,7 +178,7 @@ export function troublesOf({ state, report }: Link, nowMs: number): readonly str
 
 /** Why the old registry cannot be switched off, as far as the link knows without a survey. */
 export function obstaclesOf(link: Link, nowMs: number): readonly string[] {
-  return [...troublesOf(link, nowMs), ...remainsOf(link)];
+  return [...whyNotWorking(link, nowMs), ...remainsOf(link)];
 }
 
 /** What still depends on the old registry, as far as the link follows it, in sentences. */

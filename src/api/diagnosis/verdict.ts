@@ -114,6 +114,6 @@ export function worstFirst(verdicts: readonly Verdict[]): readonly Verdict[] {
 }
 
 /** Whether somebody has to do something: a verdict that only informs does not count. */
-export function isTrouble({ severity }: Pick<Verdict, "severity">): boolean {
+export function needsAttention({ severity }: Pick<Verdict, "severity">): boolean {
   return severity !== "info";
 }

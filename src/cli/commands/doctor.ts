@@ -1,5 +1,11 @@
 import { rollcall } from "../../base/lib/own-command.ts";
-import { helpAddress, isTrouble, worstFirst, type Code, type Verdict } from "../../api/diagnosis/verdict.ts";
+import {
+  helpAddress,
+  needsAttention,
+  worstFirst,
+  type Code,
+  type Verdict,
+} from "../../api/diagnosis/verdict.ts";
 import { isExplainedByAgents, problemsOfAgents } from "../../api/diagnosis/agents.ts";
 import { learnersInWords } from "../../api/diagnosis/cluster.ts";
 import type { Cluster, ServiceJson } from "../../api/types.ts";
@@ -51,7 +57,8 @@ export function define(command: Command): void {
     const orNone = async (error: unknown): Promise<readonly never[]> => {
       const isUnavailable = error instanceof CommandFailure && error.exitCode === exitCodes.unavailable;
       const seen = await examined;
-      const isExplained = seen.cluster.leader === null || (isUnavailable && seen.problems.some(isTrouble));
+      const isExplained =
+        seen.cluster.leader === null || (isUnavailable && seen.problems.some(needsAttention));
       if (!(error instanceof CommandFailure) || !isExplained) throw error;
       unread = " Not all services could be read.";
       return [];

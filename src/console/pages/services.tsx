@@ -7,7 +7,7 @@ import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { Mark, stateOfService } from "../marks.tsx";
 import {
-  TroubledNamespaces,
+  NamespacesWithProblems,
   useOtherNamespaces,
   useServicesIn,
   type OtherNamespaces,
@@ -35,7 +35,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
     return (
       <>
         <NamespaceChoice app={app} />
-        <TroubledNamespaces troubled={others.troubled} />
+        <NamespacesWithProblems withProblems={others.withProblems} />
         {others.names.length > 0 && (
           <section class="search-only" aria-label="Services">
             <Search app={app} label="Search services" />
@@ -54,7 +54,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
     <>
       <NamespaceChoice app={app} />
       <h1>{headline(services, holdsIn(app.live.cluster, namespace).length > 0, namespace, others)}</h1>
-      <TroubledNamespaces troubled={others.troubled} />
+      <NamespacesWithProblems withProblems={others.withProblems} />
       <div class="columns">
         <section aria-label="Services">
           <Search app={app} label="Search services" />
@@ -124,17 +124,17 @@ function headline(
   services: readonly Service[],
   isHeld: boolean,
   namespace: string,
-  { names, areKnown, troubled }: OtherNamespaces,
+  { names, areKnown, withProblems }: OtherNamespaces,
 ): string {
   const bad = services.filter(({ needsAttention }) => needsAttention).length;
   const used = services.filter(({ health }) => health !== "empty").length;
   const here = names.length > 0 || !areKnown ? ` in ${namespace}` : "";
   if (bad > 0)
     return `${bad} of ${counted(used, "service")} ${bad === 1 ? "needs" : "need"} attention${here}`;
-  if (troubled.length > 0)
-    return troubled.length === 1
+  if (withProblems.length > 0)
+    return withProblems.length === 1
       ? "Another namespace needs attention"
-      : `${troubled.length} other namespaces need attention`;
+      : `${withProblems.length} other namespaces need attention`;
   if (used === 0) return `Nothing is registered now${here}`;
   if (isHeld) return "Some listed instances may be gone";
   return used === 1 ? `The service is healthy${here}` : `All ${used} services are healthy${here}`;

@@ -1,7 +1,7 @@
 /** The frame of every page: the head with the state of the cluster, and the problems of the cluster. */
 
 import { useEffect, useRef } from "preact/hooks";
-import { isTrouble } from "../../api/diagnosis/verdict.ts";
+import { needsAttention } from "../../api/diagnosis/verdict.ts";
 import { grantKinds } from "../../base/lib/access-token.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import { Account } from "../account.tsx";
@@ -137,8 +137,8 @@ function leaveForeignNamespace({ route, live }: App): void {
 function Page({ app }: { readonly app: App }) {
   const { live, route } = app;
   if (route.page === "manual") return <ManualPage app={app} />;
-  if (app.isLoggingIn || live.trouble?.error.code === "unauthenticated") return <LoginPage app={app} />;
-  if (live.trouble !== null && !live.registry.isLoaded)
+  if (app.isLoggingIn || live.failure?.error.code === "unauthenticated") return <LoginPage app={app} />;
+  if (live.failure !== null && !live.registry.isLoaded)
     return <p class="quiet">This page loads as soon as the member is ready.</p>;
   if (live.access !== null && !live.mayReadIn(route.namespace) && pagesOfServices.includes(route.page))
     return live.access.name === anonymousName ? (
@@ -210,7 +210,7 @@ function ClusterState({ app }: { readonly app: App }) {
   const reached = members.filter(({ reachable }) => reachable).length;
   return (
     <a class="cluster-state" href={writeRoute({ page: "cluster" })}>
-      <Mark sign={isCritical ? "gone" : problems.some(isTrouble) ? "suspect" : "up"} />
+      <Mark sign={isCritical ? "gone" : problems.some(needsAttention) ? "suspect" : "up"} />
       <span>
         {isLost
           ? `${member} does not answer`
