@@ -231,10 +231,10 @@ async function run(step: Step): Promise<void> {
   total.passed += passed;
   total.failed += failed;
 
-  const verdict = failed === 0 ? "ok    " : "FAILED";
+  const label = failed === 0 ? "ok    " : "FAILED";
   const tests = step.isVitest ? `, ${passed} passed, ${failed} failed` : "";
   console.log(
-    `${clearLine}${verdict} ${step.name.padEnd(13)} ${secondsSince(startMs)} s  ${step.what}${tests}`,
+    `${clearLine}${label} ${step.name.padEnd(13)} ${secondsSince(startMs)} s  ${step.what}${tests}`,
   );
   for (const note of reports.flatMap(({ notes }) => notes)) console.log(`       ${note}`);
   if (failed === 0) return;

@@ -29,7 +29,7 @@ import {
   type LinkRecord,
   type StoredRecord,
 } from "./record.ts";
-import { reportOf, unacknowledgedIn, type Standing } from "./report.ts";
+import { reportOf, unacknowledgedIn, type WorkerState } from "./report.ts";
 import type { LinkSettings } from "./settings.ts";
 import { untilFirstEnds } from "./tasks.ts";
 import type { LinkContext } from "./context.ts";
@@ -207,7 +207,7 @@ export class LinkProcess {
         report?.failures.some(({ since }) => this.#epochAtZero + clock.now() - since > staleMs) === true;
       const metadata = {
         report: report ? JSON.stringify(report) : "",
-        unacknowledged: report ? unacknowledgedIn(wiring, this.#standing).join(",") : "",
+        unacknowledged: report ? unacknowledgedIn(wiring, this.#workerState).join(",") : "",
         term: String(this.#leadership?.token ?? 0),
         ...Object.fromEntries(
           Object.entries(this.#answers).map(([question, answer]) => [question, JSON.stringify(answer)]),
@@ -240,7 +240,7 @@ export class LinkProcess {
     }
   }
 
-  get #standing(): Standing {
+  get #workerState(): WorkerState {
     return {
       keysDirection: this.#keysDirection,
       missingRights: this.#missingRights,
@@ -249,7 +249,7 @@ export class LinkProcess {
   }
 
   #reportOf(wiring: Wiring): LinkReport {
-    return reportOf(wiring, this.#standing, (time) => Math.round(this.#epochAtZero + time));
+    return reportOf(wiring, this.#workerState, (time) => Math.round(this.#epochAtZero + time));
   }
 
   /** Repeats a call to this cluster until it responds. */

@@ -8,7 +8,7 @@ import { digestOf } from "./side.ts";
 import type { Wiring } from "./wiring.ts";
 
 /** What the working process knows besides its sides and flows. */
-export interface Standing {
+export interface WorkerState {
   readonly keysDirection: KeysDirection;
   readonly missingRights: readonly string[] | null;
   /** The digests of notes. */
@@ -16,7 +16,7 @@ export interface Standing {
 }
 
 /** A provider gets a new id with each deployment, so the digest of its note has its service instead. */
-function notesOf(wiring: Wiring, { keysDirection, acknowledged }: Standing) {
+function notesOf(wiring: Wiring, { keysDirection, acknowledged }: WorkerState) {
   const all = (["skipped", "incomplete"] as const).flatMap((kind) =>
     wiring.flows(keysDirection).flatMap(({ name, lastPlan }) =>
       (lastPlan?.[kind] ?? []).map(({ id, why, service }) => ({
@@ -33,14 +33,18 @@ function notesOf(wiring: Wiring, { keysDirection, acknowledged }: Standing) {
 }
 
 /** The digests that `links acknowledge` adds to the record. One beyond the limit tells it that there are too many. */
-export function unacknowledgedIn(wiring: Wiring, standing: Standing): readonly string[] {
-  const digests = new Set(notesOf(wiring, standing).open.map(({ digest }) => digest));
+export function unacknowledgedIn(wiring: Wiring, workerState: WorkerState): readonly string[] {
+  const digests = new Set(notesOf(wiring, workerState).open.map(({ digest }) => digest));
   return [...digests].sort().slice(0, acknowledgedMax + 1);
 }
 
 /** `epochOf` turns a time of the link's clock into milliseconds since 1970. */
-export function reportOf(wiring: Wiring, standing: Standing, epochOf: (time: number) => number): LinkReport {
-  const { keysDirection, missingRights } = standing;
+export function reportOf(
+  wiring: Wiring,
+  workerState: WorkerState,
+  epochOf: (time: number) => number,
+): LinkReport {
+  const { keysDirection, missingRights } = workerState;
   const flows = wiring.flows(keysDirection);
   const failures = [
     ...wiring.sides.map(({ side, listing, wasTried }) => ({
@@ -51,7 +55,7 @@ export function reportOf(wiring: Wiring, standing: Standing, epochOf: (time: num
   ].flatMap(({ name, failure }) =>
     failure ? [{ name, since: epochOf(failure.since), reason: cut(failure.reason) }] : [],
   );
-  const { known, open } = notesOf(wiring, standing);
+  const { known, open } = notesOf(wiring, workerState);
   const held = flows.flatMap(({ lastPlan }) => lastPlan?.held.map(({ id }) => id) ?? []);
   const notes = [...open, ...held.map((id) => ({ id, why: "kept, although its original is missing" }))];
   const shorten = ({ id, why }: Note): Note => ({ id: cut(id), why: cut(why) });

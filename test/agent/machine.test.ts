@@ -46,13 +46,13 @@ async function start(files: Files = {}, isOpen = false) {
   const send = async ({ token }: MemberRequest) => {
     if (world.cluster === "away") throw new Error("no member responds");
     if (world.cluster === "silent") await new Promise(() => {});
-    const verdict = {
+    const rights = {
       isOpen,
       grants: grants.get(isOpen ? "admin" : token),
       defaultNamespace: "default",
       datacenter: "dc1",
     };
-    return { status: verdict.grants ? 200 : 403, headers: {}, body: Buffer.from(JSON.stringify(verdict)) };
+    return { status: rights.grants ? 200 : 403, headers: {}, body: Buffer.from(JSON.stringify(rights)) };
   };
   const run = () => {
     world.runs += 1;

@@ -365,10 +365,10 @@ function awaitRecovery(world: LivenessWorld, running: readonly SimMember[]): voi
 
 function checkHistories(world: LivenessWorld): void {
   for (const [key, operations] of world.history.histories()) {
-    const verdict = checkHistory(operations);
-    if (verdict.kind === "undecided") world.note("undecided history");
-    if (verdict.kind !== "notLinearizable") continue;
-    const { operation } = verdict;
+    const result = checkHistory(operations);
+    if (result.kind === "undecided") world.note("undecided history");
+    if (result.kind !== "notLinearizable") continue;
+    const { operation } = result;
     world.violate(
       "linearizability",
       `${key}: ${JSON.stringify(operation)} is not linearizable with the other ${operations.length - 1} calls`,

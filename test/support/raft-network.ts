@@ -308,10 +308,10 @@ export class RaftNetwork {
 
   /** Repeats the newest offer while the log still continues after it. */
   #offerSnapshot(member: TestMember, { to, term }: EffectOf<"sendSnapshot">): void {
-    const standing = this.#offers.get(`${member.id} ${to}`);
+    const offered = this.#offers.get(`${member.id} ${to}`);
     const isUseful =
-      standing !== undefined && standing.snapshot.base.last.index + 1 >= member.core.status.firstIndex;
-    const { id, snapshot } = isUseful ? standing : this.#newOffer(member, to);
+      offered !== undefined && offered.snapshot.base.last.index + 1 >= member.core.status.firstIndex;
+    const { id, snapshot } = isUseful ? offered : this.#newOffer(member, to);
     this.inFlight.push({ type: "snapshotOffer", from: member.id, to, term, meta: { id, ...snapshot.base } });
   }
 

@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberProcess } from "../../../test/support/member-process.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";
-import { type Ledger, type Outcome, torn, type Version } from "./ledger.ts";
+import { type WriteHistory, type Outcome, torn, type Version } from "./write-history.ts";
 
 const service = "/v1/services/torture/instances";
 const ttlMs = 86_400_000;
@@ -53,7 +53,7 @@ export function fetchFrom(member: MemberProcess, path: string, init: RequestInit
 
 export class Clients {
   readonly #members: readonly MemberProcess[];
-  readonly #ledger: Ledger;
+  readonly #history: WriteHistory;
   readonly #fault: (what: string) => void;
   readonly #writeMs: number;
   readonly #loops: Promise<void>[] = [];
@@ -69,12 +69,12 @@ export class Clients {
    */
   constructor(options: {
     readonly members: readonly MemberProcess[];
-    readonly ledger: Ledger;
+    readonly history: WriteHistory;
     readonly writeMs: number;
     readonly fault: (what: string) => void;
   }) {
     this.#members = options.members;
-    this.#ledger = options.ledger;
+    this.#history = options.history;
     this.#writeMs = options.writeMs;
     this.#fault = options.fault;
   }
@@ -89,7 +89,7 @@ export class Clients {
    * ended.
    */
   async readAll(member: MemberProcess): Promise<void> {
-    await Promise.all(this.#ledger.ids.map((id) => this.#tryToRead(member, id, true)));
+    await Promise.all(this.#history.ids.map((id) => this.#tryToRead(member, id, true)));
   }
 
   /** Resolves when no request is under way, with a function that lets the clients go on. */
@@ -119,9 +119,9 @@ export class Clients {
       const one = any(mine);
       const version = one.isThere && Math.random() < 0.2 ? null : (this.#drawn += 1);
       this.#busy += 1;
-      const change = this.#ledger.begin(one.id, version);
+      const change = this.#history.begin(one.id, version);
       const { outcome, revision } = await this.#change(one.id, version);
-      const fault = this.#ledger.end(change, outcome, revision);
+      const fault = this.#history.end(change, outcome, revision);
       this.#busy -= 1;
       if (fault !== null) this.#fault(fault);
       if (outcome === "acknowledged") one.isThere = version !== null;
@@ -161,7 +161,7 @@ export class Clients {
     while (!this.#isOver) {
       await this.#paused?.promise;
       const member = any(this.#members);
-      const { ids } = this.#ledger;
+      const { ids } = this.#history;
       await sleep(readPauseMs);
       if (!member.isRunning || ids.length === 0) continue;
       await this.#tryToRead(member, any(ids), isLinearizable);
@@ -176,12 +176,12 @@ export class Clients {
   }
 
   async #readOne(member: MemberProcess, id: string, isLinearizable: boolean): Promise<void> {
-    const read = this.#ledger.beginRead(id);
-    const level = isLinearizable ? "consistency=linearizable" : `minRevision=${this.#ledger.revision}`;
+    const read = this.#history.beginRead(id);
+    const level = isLinearizable ? "consistency=linearizable" : `minRevision=${this.#history.revision}`;
     const answer = await fetchFrom(member, `${service}/${id}?${level}`);
     if (!answer.ok && answer.status !== 404) return void (await answer.arrayBuffer());
     const body = (await answer.json()) as { readonly instance: ShownInstance };
-    const fault = this.#ledger.endRead(read, answer.ok ? versionOf(body.instance) : null);
+    const fault = this.#history.endRead(read, answer.ok ? versionOf(body.instance) : null);
     if (fault !== null) this.#fault(`${member.id}, ${level}: ${fault}`);
   }
 }

@@ -12,7 +12,7 @@ import { MemberProcess } from "../../../test/support/member-process.ts";
 import { seededRandom } from "../../../test/support/random.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";
 import { Clients, fetchFrom, readAll } from "./clients.ts";
-import { Ledger, type Verdict } from "./ledger.ts";
+import { WriteHistory, type Violations } from "./write-history.ts";
 import { Links } from "./links.ts";
 import { WatchClient } from "./watch-client.ts";
 
@@ -49,7 +49,7 @@ const readers = 2;
 export class Lab {
   readonly members: readonly MemberProcess[];
   /** What was acknowledged. */
-  readonly ledger = new Ledger();
+  readonly history = new WriteHistory();
   /** The network between the members. Only used if the lab was started with `hasRelays`. */
   readonly links: Links;
   readonly random: () => number;
@@ -72,7 +72,7 @@ export class Lab {
     this.members = members;
     this.links = links;
     this.random = seededRandom(seed);
-    this.#clients = new Clients({ members, ledger: this.ledger, writeMs, fault });
+    this.#clients = new Clients({ members, history: this.history, writeMs, fault });
     this.#watch = new WatchClient(members, fault);
   }
 
@@ -172,8 +172,8 @@ export class Lab {
 
   /** Waits until this many more writes were acknowledged. */
   async acknowledges(writes: number): Promise<void> {
-    const enough = this.ledger.acknowledged + writes;
-    await waitFor(() => this.ledger.acknowledged >= enough, { what: `${writes} writes are acknowledged` });
+    const enough = this.history.acknowledged + writes;
+    await waitFor(() => this.history.acknowledged >= enough, { what: `${writes} writes are acknowledged` });
   }
 
   async compact(member: MemberProcess): Promise<void> {
@@ -186,15 +186,15 @@ export class Lab {
   }
 
   /** Pauses the clients, and compares what every member and the watch hold with what was acknowledged. */
-  async judge(): Promise<Verdict> {
+  async judge(): Promise<Violations> {
     const resume = await this.#clients.pause();
     try {
       const lost = new Set<string>();
       const wrong = new Set(this.#faults);
       const compare = (who: string, found: ReadonlyMap<string, number>): void => {
-        const verdict = this.ledger.judge(found);
-        for (const one of verdict.lost) lost.add(`${who}: ${one}`);
-        for (const one of verdict.wrong) wrong.add(`${who}: ${one}`);
+        const violations = this.history.judge(found);
+        for (const one of violations.lost) lost.add(`${who}: ${one}`);
+        for (const one of violations.wrong) wrong.add(`${who}: ${one}`);
       };
       for (const member of this.members) compare(member.id, await readAll(member));
       compare("the watch", await this.#watched());

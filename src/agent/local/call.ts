@@ -50,7 +50,7 @@ export function must({ rights }: Call, right: AccessRight, resource: Resource): 
  * has sent it: the agent's token may also be the default for every program on the machine.
  */
 export function mustOwnMachine({ token, hasShownToken, rights, state, tokens }: Call): void {
-  const isOwner = token === state.agentToken || tokens.known(token)?.verdict.ownsNode === true;
+  const isOwner = token === state.agentToken || tokens.known(token)?.response.ownsNode === true;
   if ((isOwner && hasShownToken) || rights.may("operate", clusterResource)) return;
   throw new RollcallError(
     "forbidden",

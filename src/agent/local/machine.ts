@@ -144,7 +144,7 @@ export class Machine {
       const { members, node, identity } = this.#options;
       const rights = await this.#tokens.rightsOf(request.token);
       if (this.#isStopped) return plain(500, "The agent is stopping");
-      const datacenter = this.#tokens.known(request.token)?.verdict.datacenter ?? "";
+      const datacenter = this.#tokens.known(request.token)?.response.datacenter ?? "";
       const response = await handle({
         ...request,
         id: unescape(rest.slice(path.length)),

@@ -15,7 +15,7 @@ import { parseJsonTree } from "../files/json.ts";
 import { list, object, oneOf, text, whole } from "../files/readers.ts";
 import type { Check } from "./check.ts";
 import type { LocalState } from "./state.ts";
-import type { Tokens, Verdict } from "./tokens.ts";
+import type { Tokens, RightsResponse } from "./tokens.ts";
 
 /** After a longer pause, a probe's old result says nothing. */
 const quickRestartMs = 60_000;
@@ -100,7 +100,8 @@ export class StateFile {
     state.restore(stored.services, stored.checks);
     for (const { serviceId, ...maintenance } of stored.maintenance)
       state.setMaintenance(serviceId, maintenance);
-    for (const { token, json } of stored.verdicts) this.#tokens.remember(token, JSON.parse(json) as Verdict);
+    for (const { token, json } of stored.verdicts)
+      this.#tokens.remember(token, JSON.parse(json) as RightsResponse);
 
     const isSameBoot = stored.boot === this.#boot && pauseMs < uptime() * 1_000;
     const isQuick = Math.abs(pauseMs) < quickRestartMs;
@@ -180,7 +181,7 @@ export class StateFile {
       })),
       verdicts: [...tokens].flatMap((token) => {
         const known = this.#tokens.known(token);
-        return known === undefined ? [] : [{ token, json: JSON.stringify(known.verdict) }];
+        return known === undefined ? [] : [{ token, json: JSON.stringify(known.response) }];
       }),
     });
   }

@@ -8,8 +8,8 @@ import { isForbidden, type Members } from "../forward/contract.ts";
 import type { Time } from "./check.ts";
 
 /** The response of `GET /v1/agent/rights`. */
-export interface Verdict {
-  /** The members ask for no tokens, so this verdict holds for all. */
+export interface RightsResponse {
+  /** The members ask for no tokens, so this response applies to all. */
   readonly isOpen: boolean;
   readonly grants: readonly Grant[];
   readonly defaultNamespace: string;
@@ -19,7 +19,7 @@ export interface Verdict {
 }
 
 interface Remembered {
-  readonly verdict: Verdict;
+  readonly response: RightsResponse;
   readonly rights: Rights;
   /** When the members gave it. */
   at: number;
@@ -69,7 +69,7 @@ export class Tokens {
 
   known(token: string): Remembered | undefined {
     const anybody = this.#remembered.get("");
-    return anybody?.verdict.isOpen ? anybody : this.#remembered.get(token);
+    return anybody?.response.isOpen ? anybody : this.#remembered.get(token);
   }
 
   /** After a refusal the operator may add a grant, which should count at the next request. */
@@ -78,16 +78,16 @@ export class Tokens {
     if (known !== undefined) known.at = -Infinity;
   }
 
-  remember(token: string, verdict: Verdict, at = -Infinity): Rights {
-    const rights = new Rights(verdict.grants, verdict.defaultNamespace);
+  remember(token: string, response: RightsResponse, at = -Infinity): Rights {
+    const rights = new Rights(response.grants, response.defaultNamespace);
     this.#forget(token);
-    this.#remembered.set(verdict.isOpen ? "" : token, { verdict, rights, at });
+    this.#remembered.set(response.isOpen ? "" : token, { response, rights, at });
     if (this.#remembered.size > tokensMax) this.#remembered.delete(this.#remembered.keys().next().value!);
     return rights;
   }
 
   #forget(token: string): void {
-    if (this.known("")?.verdict.isOpen) this.#remembered.clear();
+    if (this.known("")?.response.isOpen) this.#remembered.clear();
     this.#remembered.delete(token);
   }
 
@@ -103,7 +103,7 @@ export class Tokens {
       });
       const { status, body } = response;
       if (status === 200)
-        return this.remember(token, JSON.parse(body.toString()) as Verdict, this.#time.now());
+        return this.remember(token, JSON.parse(body.toString()) as RightsResponse, this.#time.now());
       if (!isForbidden(response)) throw new Error(`the member responded with ${status}`);
       this.#forget(token);
       return new RollcallError("forbidden", body.toString());

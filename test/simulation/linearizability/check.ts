@@ -8,7 +8,7 @@
 
 import type { Operation } from "./operation.ts";
 
-export type Verdict =
+export type CheckResult =
   | { readonly kind: "linearizable" }
   /** `operation`: where the longest explanation ends. */
   | { readonly kind: "notLinearizable"; readonly operation: Operation }
@@ -38,7 +38,7 @@ export function checkHistory(
   operations: readonly Operation[],
   initial: Value = null,
   limit: number = configurationsMax,
-): Verdict {
+): CheckResult {
   // A read with an unknown outcome has no effect.
   const known = operations.filter(({ input, output }) => input.kind !== "read" || output !== null);
   return new Search(known, initial, limit).run();
@@ -66,7 +66,7 @@ class Search {
     this.#head = linked(operations);
   }
 
-  run(): Verdict {
+  run(): CheckResult {
     if (this.#count === 0) return { kind: "linearizable" };
     const path: { readonly call: Node; readonly before: Value }[] = [];
     let node = this.#head.next;

@@ -71,14 +71,14 @@ func compareBuilds(builds []cluster, row string, pairs int, seconds float64) boo
 	defer closeWatches()
 	runs := []func(seconds float64) round{builds[0].prepareRow(ctx, row), builds[1].prepareRow(ctx, row)}
 	var throughputs, cpus []float64
-	verdict := ""
+	remark := ""
 	for pair := -warmupRounds; pair < pairs; pair++ {
 		var rounds [2]round
 		for _, i := range []int{pair & 1, 1 - pair&1} {
 			if rounds[i] = runs[i](seconds); rounds[i].failed > 0 && pair >= 0 {
-				verdict = fmt.Sprintf("FAILED in the %s: %.90s", []string{"release", "working copy"}[i], rounds[i].firstError)
-			} else if rounds[i].cpuMs <= 0 && pair >= 0 && verdict == "" {
-				verdict = "NOT MEASURED: a round was too short"
+				remark = fmt.Sprintf("FAILED in the %s: %.90s", []string{"release", "working copy"}[i], rounds[i].firstError)
+			} else if rounds[i].cpuMs <= 0 && pair >= 0 && remark == "" {
+				remark = "NOT MEASURED: a round was too short"
 			}
 		}
 		if pair >= 0 {
@@ -92,11 +92,11 @@ func compareBuilds(builds []cluster, row string, pairs int, seconds float64) boo
 	if row == "native/heartbeat" {
 		shown, isSlower = "paced", false
 	}
-	if verdict == "" && (isSlower || cpu.median > slowerFrom && cpu.low > 1) {
-		verdict = "SLOWER"
+	if remark == "" && (isSlower || cpu.median > slowerFrom && cpu.low > 1) {
+		remark = "SLOWER"
 	}
-	fmt.Printf("%-20s %-22s %-22s %s\n", row, shown, cpu, verdict)
-	return verdict == ""
+	fmt.Printf("%-20s %-22s %-22s %s\n", row, shown, cpu, remark)
+	return remark == ""
 }
 
 // prepareRow returns the function that runs one round. Each round continues the numbers of the requests.

@@ -1,4 +1,4 @@
-/** The figures of a day, its verdict, and the tables that show them. */
+/** The figures of a day, whether it passed, and the tables that show them. */
 
 import { failures, noCalls, type Counts } from "./calls.ts";
 import { isGood, type Outcome } from "./losses.ts";

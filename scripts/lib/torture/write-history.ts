@@ -35,14 +35,14 @@ export interface Read {
   readonly from: number;
 }
 
-export interface Verdict {
+export interface Violations {
   /** Instances that are gone, or older than what was acknowledged. */
   readonly lost: readonly string[];
   /** Instances with a value that nobody wrote, or that was refused. */
   readonly wrong: readonly string[];
 }
 
-export class Ledger {
+export class WriteHistory {
   readonly #attempts = new Map<string, Attempts>();
   readonly #revisions = new Set<number>();
   acknowledged = 0;
@@ -93,7 +93,7 @@ export class Ledger {
   }
 
   /** Judges all instances that a member has. Call this while no change is under way. */
-  judge(found: ReadonlyMap<string, number>): Verdict {
+  judge(found: ReadonlyMap<string, number>): Violations {
     const lost: string[] = [];
     const wrong = [...found.keys()].filter((id) => !this.#attempts.has(id));
     for (const [id, attempts] of this.#attempts) {
