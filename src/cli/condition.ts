@@ -19,7 +19,7 @@ export const conditionArgument = (): Argument =>
 const responseMs = 2_000;
 
 export interface Finding {
-  readonly holds: boolean;
+  readonly isMet: boolean;
   /** The response of the first member where the condition holds, or else of every member. */
   readonly words: string;
 }
@@ -28,14 +28,14 @@ export interface Finding {
 export async function find(connection: Connection, condition: Condition): Promise<Finding> {
   const questions = connection.servers.map(async (server) => {
     const finding = await findAt(connection, server, condition);
-    if (!finding.holds) throw new Error(finding.words);
+    if (!finding.isMet) throw new Error(finding.words);
     return finding;
   });
   try {
     return await Promise.any(questions);
   } catch (error) {
     const refusals = (error as AggregateError).errors as readonly Error[];
-    return { holds: false, words: refusals.map(({ message }) => message).join("\n") };
+    return { isMet: false, words: refusals.map(({ message }) => message).join("\n") };
   }
 }
 
@@ -47,14 +47,14 @@ async function findAt(connection: Connection, server: string, condition: Conditi
     const response = await connection.transport.request(exchange);
     const { status, body } = response;
     if (status === 401 || status === 403)
-      return { holds: false, words: failureInWords(errorFromResponse(response, path, server, false)) };
-    if (status !== 200) return { holds: false, words: `${server} is not ready:\n${body.trim()}` };
-    if (condition === "ready") return { holds: true, words: `${server} is ready.` };
+      return { isMet: false, words: failureInWords(errorFromResponse(response, path, server, false)) };
+    if (status !== 200) return { isMet: false, words: `${server} is not ready:\n${body.trim()}` };
+    if (condition === "ready") return { isMet: true, words: `${server} is ready.` };
     const { leader } = JSON.parse(body) as Cluster;
-    if (leader === null) return { holds: false, words: `${server} knows no leader.` };
-    return { holds: true, words: `${leader} leads.` };
+    if (leader === null) return { isMet: false, words: `${server} knows no leader.` };
+    return { isMet: true, words: `${leader} leads.` };
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
-    return { holds: false, words: `${server} does not answer: ${reasonOf(error)}.` };
+    return { isMet: false, words: `${server} does not answer: ${reasonOf(error)}.` };
   }
 }

@@ -15,7 +15,7 @@ import type { DeclarationChange, Instance, WatchEvent } from "./types.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
-interface Held {
+interface Stored {
   readonly instance: Instance;
   readonly session: unknown;
 }
@@ -40,7 +40,7 @@ export class MemoryRegistry implements Transport {
   /** How far behind each member says it is, milliseconds. For tests. */
   readonly staleMs = new Map<string, number>();
   revision = 0;
-  readonly #instances = new Map<string, Held>();
+  readonly #instances = new Map<string, Stored>();
   readonly #serviceRevisions = new Map<string, number>();
   /** The newest changes, one for each revision. */
   readonly #events: WatchEvent[] = [];
@@ -125,9 +125,9 @@ export class MemoryRegistry implements Transport {
       pattern.exec(decodeURIComponent(url.pathname)) ?? [];
     if (service === undefined) return problem(404, "not_found", `a registry in memory has no ${path}`);
     if (id === undefined) return this.#list(namespace, service, url.searchParams, signal);
-    const held = this.#instances.get(instancePath({ namespace, service, id }));
+    const stored = this.#instances.get(instancePath({ namespace, service, id }));
     if (method === "PUT") {
-      if (held !== undefined && headers["if-none-match"] === "*") {
+      if (stored !== undefined && headers["if-none-match"] === "*") {
         return problem(412, "precondition_failed", `${id} is registered already`);
       }
       // Nothing runs checks here.
@@ -137,25 +137,25 @@ export class MemoryRegistry implements Transport {
       const response = { instance, revision: instance.revision, created, changed, renewAfterMs };
       return { status: created ? 201 : 200, body: response };
     }
-    if (held === undefined) return problem(404, "not_registered", `${id} is not registered`);
+    if (stored === undefined) return problem(404, "not_registered", `${id} is not registered`);
     const incarnation = url.searchParams.get("incarnation");
-    if (incarnation !== null && held.instance.incarnation > Number(incarnation)) {
+    if (incarnation !== null && stored.instance.incarnation > Number(incarnation)) {
       return problem(409, "superseded", `${id} is held by another process`);
     }
     switch (method) {
       case "PATCH":
       case "POST": {
         const change = drain === undefined ? given : { status: "draining" };
-        const metadata = { ...held.instance.metadata, ...(change as DeclarationChange).metadata };
-        const instance = { ...held.instance, ...change, metadata, revision: this.revision + 1 };
-        this.#store({ ...held, instance });
+        const metadata = { ...stored.instance.metadata, ...(change as DeclarationChange).metadata };
+        const instance = { ...stored.instance, ...change, metadata, revision: this.revision + 1 };
+        this.#store({ ...stored, instance });
         return { status: 200, body: { instance, revision: this.revision, changed: true, propagated: true } };
       }
       case "DELETE":
         this.#remove(namespace, service, id, "deregistered");
         return { status: 200, body: { revision: this.revision } };
       case "GET": {
-        const { instance } = held;
+        const { instance } = stored;
         const shown = { ...instance, expiresInMs: instance.ttlMs };
         return { status: 200, body: { instance: shown, revision: instance.revision } };
       }
@@ -165,10 +165,11 @@ export class MemoryRegistry implements Transport {
   #renewals(body: Json): Outcome {
     const renewals = body["renewals"] as readonly (Omit<Instance, "namespace"> & { namespace?: string })[];
     const results = renewals.map(({ namespace = "default", service, id, incarnation }) => {
-      const held = this.#instances.get(instancePath({ namespace, service, id }))?.instance;
-      if (held === undefined || held.incarnation < incarnation) return { ok: false, code: "not_registered" };
-      if (held.incarnation > incarnation) return { ok: false, code: "superseded" };
-      return { ok: true, expiresInMs: held.ttlMs };
+      const stored = this.#instances.get(instancePath({ namespace, service, id }))?.instance;
+      if (stored === undefined || stored.incarnation < incarnation)
+        return { ok: false, code: "not_registered" };
+      if (stored.incarnation > incarnation) return { ok: false, code: "superseded" };
+      return { ok: true, expiresInMs: stored.ttlMs };
     });
     return { status: 200, body: { results, renewAfterMs: this.renewAfterMs } };
   }
@@ -205,9 +206,9 @@ export class MemoryRegistry implements Transport {
     return { instance, created: before === undefined, changed: true };
   }
 
-  #store(held: Held): void {
-    const { instance } = held;
-    this.#instances.set(instancePath(instance), held);
+  #store(stored: Stored): void {
+    const { instance } = stored;
+    this.#instances.set(instancePath(instance), stored);
     this.#changed(instance, { type: "put", revision: instance.revision, instance });
   }
 
@@ -249,7 +250,7 @@ export class MemoryRegistry implements Transport {
     return { status: 200, body: { namespace, service, revision: revision(), protected: false, instances } };
   }
 
-  #until(holds: () => boolean, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+  #until(isMet: () => boolean, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve) => {
       const finish = (): void => {
         clearTimeout(timer);
@@ -258,7 +259,7 @@ export class MemoryRegistry implements Transport {
         resolve();
       };
       const check = (): void => {
-        if (holds()) finish();
+        if (isMet()) finish();
       };
       const timer = setTimeout(finish, timeoutMs);
       timer.unref();
@@ -314,11 +315,12 @@ export class MemoryRegistry implements Transport {
       ...one,
       namespace: one.namespace ?? "default",
     }));
-    const held = (of: Instance): boolean =>
+    const isCurrent = (of: Instance): boolean =>
       this.#instances.get(instancePath(of))?.instance.incarnation === of.incarnation;
-    stream.write(`${JSON.stringify({ type: "attached", attached: instances.map(held) })}\n`);
+    stream.write(`${JSON.stringify({ type: "attached", attached: instances.map(isCurrent) })}\n`);
     signal?.addEventListener("abort", () => {
-      for (const one of instances) if (held(one)) this.#remove(one.namespace, one.service, one.id, "expired");
+      for (const one of instances)
+        if (isCurrent(one)) this.#remove(one.namespace, one.service, one.id, "expired");
     });
   }
 }

@@ -25,11 +25,11 @@ const reconnectBounds = { firstMs: 100, maxMs: 1_000 };
 const refusedBounds = { firstMs: 60_000, maxMs: 600_000 };
 
 /**
- * Holds the connection until aborted. Never rejects.
+ * Keeps the connection open until aborted. Never rejects.
  *
  * @param unknown Called when the registry does not know this registration any more.
  */
-export async function holdPresence(
+export async function keepPresence(
   { transport, members, clock, random }: ClusterClient,
   instance: InstanceName & { readonly incarnation: number },
   ttlMs: number,

@@ -24,7 +24,7 @@ import { RegistryError } from "./errors.ts";
 import { Lease } from "./lease.ts";
 import { endKeepAlive, finishRequests, type ListeningServer } from "./listening-server.ts";
 import { instancePath, queryString, type InstanceName } from "./paths.ts";
-import { holdPresence } from "./presence.ts";
+import { keepPresence } from "./presence.ts";
 import type { Renewable, Renewer } from "./renewer.ts";
 import { soon } from "./timers.ts";
 import type {
@@ -316,7 +316,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     const { incarnation, ttlMs } = this.instance;
     const instance = { ...this.#name, incarnation };
     const { signal } = this.#presence;
-    void holdPresence(this.#parts.background, instance, ttlMs, () => this.#renewNow(), signal);
+    void keepPresence(this.#parts.background, instance, ttlMs, () => this.#renewNow(), signal);
   }
 
   #renewed(sentAt: number): void {

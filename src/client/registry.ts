@@ -310,7 +310,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
   /** Deregisters everything, stops all lists and watches, and closes the connections. Never rejects. */
   async close(): Promise<void> {
     this.#closed.abort(new RegistryError("closed", "this Registry was closed"));
-    await Promise.all([...this.#registrations, ...this.#leaderships].map((held) => held.close()));
+    await Promise.all([...this.#registrations, ...this.#leaderships].map((item) => item.close()));
     await Promise.all([...this.#services.values()].map((service) => service.stop()));
     await this.#saved?.close();
     for (const transport of this.#transports) transport.close();
@@ -349,13 +349,13 @@ export class Registry extends EventEmitter<RegistryEvents> {
     this.#written = { cluster, revision };
   }
 
-  #begun<Held>(among: Set<Held>, held: Held): void {
+  #begun<Item>(among: Set<Item>, item: Item): void {
     if (this.#registrations.size + this.#leaderships.size === 0) this.#shutdown?.add(this.#leave);
-    among.add(held);
+    among.add(item);
   }
 
-  #ended<Held>(among: Set<Held>, held: Held): void {
-    among.delete(held);
+  #ended<Item>(among: Set<Item>, item: Item): void {
+    among.delete(item);
     if (this.#registrations.size + this.#leaderships.size === 0) this.#shutdown?.remove(this.#leave);
   }
 

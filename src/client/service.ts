@@ -302,7 +302,7 @@ export class Service extends EventEmitter<ServiceEvents> {
   /**
    * Waits for a condition that only a change of the list can make true. Resolves with false at the timeout.
    */
-  #until(holds: () => boolean, timeoutMs: number, signal: AbortSignal | undefined): Promise<boolean> {
+  #until(isMet: () => boolean, timeoutMs: number, signal: AbortSignal | undefined): Promise<boolean> {
     const stop = AbortSignal.any([this.#closed.signal, ...(signal === undefined ? [] : [signal])]);
     return new Promise((resolve, reject) => {
       let cancel: Cancel = () => {};
@@ -313,7 +313,7 @@ export class Service extends EventEmitter<ServiceEvents> {
         settle();
       };
       const check = (): void => {
-        if (holds()) finish(() => resolve(true));
+        if (isMet()) finish(() => resolve(true));
       };
       const giveUp = (): void => finish(() => reject(stop.reason as Error));
       this.on("change", check);

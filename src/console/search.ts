@@ -90,7 +90,7 @@ export function findsInstance(
   instance: InstanceJson,
 ): boolean {
   const text = words.length === 0 ? "" : textOf(instance);
-  return words.every((word) => text.includes(word)) && conditions.every((holds) => holds(instance));
+  return words.every((word) => text.includes(word)) && conditions.every((passes) => passes(instance));
 }
 
 /** Made once for each instance, because each key that is typed searches all of them. */

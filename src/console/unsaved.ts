@@ -8,12 +8,12 @@ let hasEdit = false;
 export function useUnsaved(isUnsaved: boolean): void {
   useLayoutEffect(() => {
     if (!isUnsaved) return;
-    const hold = (event: Event): void => event.preventDefault();
+    const warn = (event: Event): void => event.preventDefault();
     hasEdit = true;
-    addEventListener("beforeunload", hold);
+    addEventListener("beforeunload", warn);
     return () => {
       hasEdit = false;
-      removeEventListener("beforeunload", hold);
+      removeEventListener("beforeunload", warn);
     };
   }, [isUnsaved]);
 }

@@ -14,7 +14,7 @@ const retryBounds = { firstMs: 200, maxMs: 3_000 };
 const relistMs = 300_000;
 /** Writes of one plan. A first copy takes several plans, so later changes do not wait for all of it. */
 const writesMax = 1_000;
-/** Holds, retries and failovers end without any change of a listing. */
+/** Doubts, retries and failovers end without any change of a listing. */
 const replanMs = { waiting: 1_000, idle: 30_000 };
 
 /** A side with its listing. */
@@ -25,10 +25,10 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
   readonly #bells: Bell[] = [];
   #hasFailed = false;
 
-  constructor(side: Side, holdMs: number, logger: Logger) {
+  constructor(side: Side, keepMs: number, logger: Logger) {
     this.side = side;
     const { isHome = false, durability = "durable" } = side;
-    this.listing = new Listing({ holdMs, isHome, durability }, clock.now());
+    this.listing = new Listing({ keepMs, isHome, durability }, clock.now());
     this.#logger = logger.child({ side: side.name });
   }
 
@@ -165,7 +165,7 @@ export class Flow<Value> {
         // Under constant change, planning takes a quarter of the time at most.
         await sleep(clock, Math.max(10, 3 * planMs), signal);
         const isIdle =
-          plan?.pending === 0 && plan.held.length + plan.skipped.length === 0 && !this.#parts.beforePlan;
+          plan?.pending === 0 && plan.kept.length + plan.skipped.length === 0 && !this.#parts.beforePlan;
         if (!hasWritten) await this.#bell.wait(isIdle ? replanMs.idle : replanMs.waiting, signal);
       } catch (error) {
         signal.throwIfAborted();
@@ -181,9 +181,9 @@ export class Flow<Value> {
   /** Returns whether there was anything to write. */
   async #write(plan: Plan<Value>, signal: AbortSignal): Promise<boolean> {
     const { side } = this.target;
-    if (plan.held.length > (this.lastPlan?.held.length ?? 0))
+    if (plan.kept.length > (this.lastPlan?.kept.length ?? 0))
       this.#logger.warn(
-        { copies: plan.held.length },
+        { copies: plan.kept.length },
         "keeping copies whose originals are missing from a doubtful list",
       );
     this.lastPlan = plan;

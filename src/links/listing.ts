@@ -4,7 +4,7 @@ import type { Durability, Entry } from "./side.ts";
 
 export interface ListingRules {
   /** How long the absence of an entry proves nothing after a doubtful list. */
-  readonly holdMs: number;
+  readonly keepMs: number;
   readonly isHome: boolean;
   readonly durability: Durability;
 }
@@ -34,7 +34,7 @@ export class Listing<Value> {
     this.#entries = new Map();
     for (const entry of entries) this.#add(entry, before.get(entry.id));
     const lost = [...before.values()].filter(({ id }) => !this.#entries.has(id));
-    if (this.#mayHaveLostData([...before.values()], lost)) this.#doubtedUntil = now + this.#rules.holdMs;
+    if (this.#mayHaveLostData([...before.values()], lost)) this.#doubtedUntil = now + this.#rules.keepMs;
     // What went during an outage was not seen to go. Persistent keys depend on that: see `keepsMassLoss`.
     else if (this.outage === null) for (const entry of lost) this.#removed(entry, now);
     this.entries = this.#entries;

@@ -38,7 +38,7 @@ export async function dryRun(
       for (const { copy, present } of plan.puts)
         steps.push({ flow, action: present ? "update" : "create", id: copy.id, why: copy.omitted });
       for (const { id } of plan.removals) steps.push({ flow, action: "remove", id });
-      for (const { id } of plan.held)
+      for (const { id } of plan.kept)
         steps.push({ flow, action: "keep", id, why: "its original is missing; it goes after --hold" });
       for (const { id, why } of plan.skipped) steps.push({ flow, action: "skip", id, why });
     }

@@ -23,7 +23,7 @@ async function compare(context: LinkContext, record: LinkRecord, signal: AbortSi
     const sides = [wiring.old.keys, wiring.homeKeys].filter((side) => side !== null);
     await whenListed(sides, signal, async () => {
       const plan = await flow?.preview(signal);
-      if (plan) differences = plan.pending + plan.held.length + plan.skipped.length;
+      if (plan) differences = plan.pending + plan.kept.length + plan.skipped.length;
     });
     return differences === null ? { failure: "a side failed while it was read" } : { differences };
   } catch (error) {

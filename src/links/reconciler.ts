@@ -21,7 +21,7 @@ export interface Rules<Value> {
   isUp?(value: Value): boolean;
   /** What to do if the id is taken by an entry that the flow does not own. Default: leave it, as that entry wins. */
   onTaken?(copy: Copy<Value>, present: Entry<Value>): Copy<Value> | Unsupported | null;
-  /** For data that no provider would bring back: a loss of over half is held until somebody removes it by hand. */
+  /** For data that no provider would bring back: a loss of over half is kept until somebody removes it by hand. */
   readonly keepsMassLoss?: boolean;
   /** Whether the source may hide entries from the link. A missing original then proves nothing. */
   mayBeFiltered?(): boolean;
@@ -46,7 +46,7 @@ export interface Plan<Value> {
   /** Differences that are written now, or were and are not listed yet. */
   readonly pending: number;
   /** Copies whose original is missing from a doubted list. */
-  readonly held: readonly Entry<Value>[];
+  readonly kept: readonly Entry<Value>[];
   /** What cannot be copied or removed. */
   readonly skipped: readonly Note[];
   /** Copies that lack something. */
@@ -119,8 +119,8 @@ export class Reconciler<Value> {
       current.map(({ value }) => rules.placeOf(value)).filter((place) => place !== null),
     );
     const isReplaced = (value: Value): boolean => beaten(value) || places.has(rules.placeOf(value) ?? "");
-    const held = this.#held(orphans, isReplaced, copies.length, now);
-    const removals = orphans.filter((copy) => !held.has(copy) && isDue(copy, null));
+    const kept = this.#kept(orphans, isReplaced, copies.length, now);
+    const removals = orphans.filter((copy) => !kept.has(copy) && isDue(copy, null));
     const incomplete = [...wanted.values()].flatMap((copy) => {
       const why = copy.omitted ?? entries.get(copy.id)?.warning;
       return why ? [this.#note(copy, why)] : [];
@@ -131,7 +131,7 @@ export class Reconciler<Value> {
       wanted: [...wanted.values()],
       copies,
       pending,
-      held: [...held],
+      kept: [...kept],
       skipped,
       incomplete,
       rivals,
@@ -199,7 +199,7 @@ export class Reconciler<Value> {
   }
 
   /** The orphans to keep for now. An orphan goes at once if its original was seen to go, or its provider is listed anew. */
-  #held(
+  #kept(
     orphans: readonly Entry<Value>[],
     isReplaced: (value: Value) => boolean,
     copies: number,

@@ -56,14 +56,14 @@ export function reportOf(
     failure ? [{ name, since: epochOf(failure.since), reason: cut(failure.reason) }] : [],
   );
   const { known, open } = notesOf(wiring, workerState);
-  const held = flows.flatMap(({ lastPlan }) => lastPlan?.held.map(({ id }) => id) ?? []);
-  const notes = [...open, ...held.map((id) => ({ id, why: "kept, although its original is missing" }))];
+  const kept = flows.flatMap(({ lastPlan }) => lastPlan?.kept.map(({ id }) => id) ?? []);
+  const notes = [...open, ...kept.map((id) => ({ id, why: "kept, although its original is missing" }))];
   const shorten = ({ id, why }: Note): Note => ({ id: cut(id), why: cut(why) });
   const counts = flows.map(({ name, lastPlan: plan }) => ({
     name,
     copies: plan?.copies.length ?? 0,
     pending: plan?.pending ?? null,
-    held: plan?.held.length ?? 0,
+    held: plan?.kept.length ?? 0,
     skipped: plan?.skipped.length ?? 0,
   }));
   const { old, homeKeys } = wiring;

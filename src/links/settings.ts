@@ -88,8 +88,8 @@ const onlyFor: readonly (readonly [keyof typeof defaultSettings, string, readonl
 export function checkSettings(name: string, settings: LinkSettings): void {
   const { kind } = parseAddress(settings.url);
   const { namespace, gateway, prefixes, keys, exports, direction } = settings;
-  const need = (holds: boolean, otherwise: string): void => {
-    if (!holds) throw new LinkError(otherwise);
+  const need = (isMet: boolean, otherwise: string): void => {
+    if (!isMet) throw new LinkError(otherwise);
   };
   need(
     linkName.test(name),

@@ -41,7 +41,7 @@ import { resourceInWords, Rights, serviceResource, type Resource } from "./right
 import type { RunningMember } from "./running-member.ts";
 import type { Slot } from "./slot.ts";
 import { timeouts } from "./limits.ts";
-import { originOf, type Identity, type HeldIdentity } from "./identity.ts";
+import { originOf, type Identity, type CallerIdentity } from "./identity.ts";
 import { accessTokenOf, type Tokens } from "./tokens.ts";
 import { errorOfFailure, type Retries } from "./update.ts";
 import { hasTimeToSpare, RenewalRounds, roundMs } from "./renewal-rounds.ts";
@@ -75,7 +75,7 @@ export interface CallerHost {
 export class AdmittedCaller implements Caller {
   hasWaitedForRound = false;
   readonly request: IncomingRequest;
-  readonly identity: HeldIdentity;
+  readonly identity: CallerIdentity;
   readonly #host: CallerHost;
   readonly #policy: Policy;
   /** Null for a connection, and for the member itself. */

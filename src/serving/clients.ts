@@ -125,7 +125,7 @@ export class Clients {
   connects(requester: Requester): () => void {
     const client = this.#clientOf(requester);
     const showing = this.#showingOf(client, requester);
-    return held(showing === null ? [client] : [client, showing]);
+    return countSubscription(showing === null ? [client] : [client, showing]);
   }
 
   /** A client discovers a service, or lists the instances of many. It gets the state of `revision`, or a newer one. */
@@ -149,7 +149,7 @@ export class Clients {
   /** `reads` for a subscription. Returns how to end it. `follow` and feeds call it, except for keys. */
   subscribes(requester: Requester, consumed: Consumed): () => void {
     const client = this.#clientOf(requester);
-    return held([client, ...this.#usesOf(client, requester, consumed)]);
+    return countSubscription([client, ...this.#usesOf(client, requester, consumed)]);
   }
 
   /** Call it regularly with the ids of all members. A member that leaves takes its list of clients along. */
@@ -373,7 +373,7 @@ function notePoll(poll: Poll, atMs: number, revision: number | null): void {
 }
 
 /** Counts a subscription in each use. Returns how to end it, which may be called again. */
-function held(uses: Activity[]): () => void {
+function countSubscription(uses: Activity[]): () => void {
   for (const use of uses) use.subscriptions += 1;
   return () => {
     const atMs = performance.now();

@@ -31,7 +31,7 @@ import type { Policy } from "./policy.ts";
 import type { TrackedStream } from "./propagation.ts";
 import type { RequestCounts } from "./request-counts.ts";
 import type { Resource, Rights } from "./rights.ts";
-import type { Identity, HeldIdentity } from "./identity.ts";
+import type { Identity, CallerIdentity } from "./identity.ts";
 import type { Holder } from "./shares.ts";
 
 /** The member as listeners and the start of a gateway see it. It exists before the member runs: the ports open first. */
@@ -78,7 +78,7 @@ export interface Caller extends Identity {
   readonly signal: AbortSignal;
 
   /** `token` and `rights`, for a subscription that must not keep the request in memory. */
-  readonly identity: HeldIdentity;
+  readonly identity: CallerIdentity;
   /** The name of the token, or `anonymousName`. Null if the member asks for no tokens. */
   readonly name: string | null;
   /** The names under which the token owns things. The first one stays when it is rotated. Empty without a name. */

@@ -32,7 +32,7 @@ export interface Identity {
 }
 
 /** The identity of one caller. Its subscription replaces the rights when the grants of the token change. */
-export interface HeldIdentity extends Identity {
+export interface CallerIdentity extends Identity {
   rights: Rights;
 }
 

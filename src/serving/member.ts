@@ -34,7 +34,7 @@ export type MemberFacts = Pick<
   | "leader"
   | "term"
   | "staleMs"
-  | "holdsReads"
+  | "delaysReads"
   | "hasJustRestarted"
   | "downReason"
   | "clusterNow"

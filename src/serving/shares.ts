@@ -22,7 +22,7 @@ const warnedShare = 0.8;
 export class Shares {
   readonly #max: number;
   readonly #reserve: number;
-  readonly #held = new Map<Holder, number>();
+  readonly #amounts = new Map<Holder, number>();
   #total = 0;
   /** What the largest holder has; null if it must be looked up again. */
   #most: number | null = 0;
@@ -38,24 +38,24 @@ export class Shares {
 
   /** Returns false, and takes nothing, if the holder has had its share. A negative amount is given back. */
   take(holder: Holder, amount: number): boolean {
-    const [held, over] = [(this.#held.get(holder) ?? 0) + amount, this.#total + amount - this.#max];
+    const [after, over] = [(this.#amounts.get(holder) ?? 0) + amount, this.#total + amount - this.#max];
     if (amount > 0 && over > 0) {
-      this.#most ??= this.#held.values().reduce((most, one) => Math.max(most, one), 0);
+      this.#most ??= this.#amounts.values().reduce((most, one) => Math.max(most, one), 0);
       const freeShare = 1 - (this.#total - this.#max) / this.#reserve;
-      if (over > this.#reserve || held >= this.#most * Math.min(1, freeShare)) return false;
+      if (over > this.#reserve || after >= this.#most * Math.min(1, freeShare)) return false;
     }
     this.#add(holder, amount);
     return true;
   }
 
   #add(holder: Holder, amount: number): void {
-    const before = this.#held.get(holder) ?? 0;
-    const held = before + amount;
+    const before = this.#amounts.get(holder) ?? 0;
+    const after = before + amount;
     this.#total += amount;
-    if (held === 0) this.#held.delete(holder);
-    else this.#held.set(holder, held);
+    if (after === 0) this.#amounts.delete(holder);
+    else this.#amounts.set(holder, after);
     if (this.#most !== null)
-      this.#most = amount < 0 && before === this.#most ? null : Math.max(this.#most, held);
+      this.#most = amount < 0 && before === this.#most ? null : Math.max(this.#most, after);
   }
 
   giveBack(holder: Holder, amount: number): void {
@@ -78,7 +78,7 @@ export class Shares {
   /** A warning if the pool is nearly full. `what`: such as "presence connections". */
   checks(member: string, what: string): readonly ReadinessCheck[] {
     if (this.#total < this.#max * warnedShare) return [];
-    const named = [...this.#held].filter(([holder]) => holder !== null);
+    const named = [...this.#amounts].filter(([holder]) => holder !== null);
     const largest = named.sort(([, left], [, right]) => right - left).slice(0, 3);
     const holders = largest.map(([holder]) => `${holder} holds ${this.#percentOf(holder)} %`).join(", ");
     const used = `${member} is at ${Math.round((100 * this.#total) / this.#max)} % of its limit for ${what}`;
@@ -87,6 +87,6 @@ export class Shares {
   }
 
   #percentOf(holder: Holder): number {
-    return Math.round((100 * (this.#held.get(holder) ?? 0)) / Math.max(1, this.#total));
+    return Math.round((100 * (this.#amounts.get(holder) ?? 0)) / Math.max(1, this.#total));
   }
 }

@@ -14,7 +14,7 @@ import type { Caller, Move, Subscription, SubscriptionEnd, SubscriptionOptions }
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type { TrackedStream } from "./propagation.ts";
 import { Rights } from "./rights.ts";
-import type { Identity, HeldIdentity } from "./identity.ts";
+import type { Identity, CallerIdentity } from "./identity.ts";
 import { Shares, holderOf, type Holder } from "./shares.ts";
 import type { Tokens } from "./tokens.ts";
 
@@ -23,7 +23,7 @@ const identitiesMax = 16;
 
 /** A token that a subscription is used with. */
 interface Bound {
-  readonly identity: HeldIdentity;
+  readonly identity: CallerIdentity;
   /** Ends the record of this client as connected. */
   readonly leave: () => void;
 }

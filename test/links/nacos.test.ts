@@ -117,7 +117,7 @@ test("a reversed link keeps the details that an earlier release did not copy", (
   const ledger = new Set([entry("one").digest]);
   const rules = persistentRules(
     () => true,
-    new Listing({ holdMs: 0, isHome: true, durability: "durable" }, 0),
+    new Listing({ keepMs: 0, isHome: true, durability: "durable" }, 0),
     ledger,
   );
   const described = { desc: "kept" };
@@ -137,7 +137,7 @@ test("a copy is known by the digest that an earlier release made of all its fiel
   const ledger = new Set([entry({ details: { desc: "d", use: "u" } }).digest]);
   const rules = persistentRules(
     () => true,
-    new Listing({ holdMs: 0, isHome: true, durability: "durable" }, 0),
+    new Listing({ keepMs: 0, isHome: true, durability: "durable" }, 0),
     ledger,
   );
 

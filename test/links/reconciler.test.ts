@@ -10,7 +10,7 @@ import { Reconciler } from "../../src/links/reconciler.ts";
 import { digestOf, type Durability, type Entry } from "../../src/links/side.ts";
 import { recordedKeys } from "../protocols/common/keys/recorded-keys.ts";
 
-const holdMs = 300_000;
+const keepMs = 300_000;
 const fit = (value: LinkedInstance) => ({ id: value.id, value, digest: digestOf(value) });
 
 function entry(
@@ -35,7 +35,7 @@ const copy = (port: number): InstanceEntry => entry(port, "this link");
 
 /** Without a durability, it is the link's own cluster. */
 function listing<Value>(entries: readonly Entry<Value>[] | null, durability?: Durability): Listing<Value> {
-  const made = new Listing<Value>({ holdMs, isHome: !durability, durability: durability ?? "durable" }, 0);
+  const made = new Listing<Value>({ keepMs, isHome: !durability, durability: durability ?? "durable" }, 0);
   if (entries !== null) made.listed(entries, 0);
   return made;
 }
@@ -65,29 +65,29 @@ function stepsOf<Value>(reconciler: Reconciler<Value>, now: number): readonly st
 }
 
 test("nothing is planned before both lists are complete, or while the target cannot be read", () => {
-  expect(link(null, [copy(1)]).at(holdMs)).toBeNull();
-  expect(link([entry(1)], null).at(holdMs)).toBeNull();
+  expect(link(null, [copy(1)]).at(keepMs)).toBeNull();
+  expect(link([entry(1)], null).at(keepMs)).toBeNull();
   const { target, at } = link([entry(1)], []);
   target.failed("down", 1);
   expect(at(2)).toBeNull();
 });
 
-test("what the first list of a volatile source lacks is held, but a removal that the source reports applies at once", () => {
+test("what the first list of a volatile source lacks is kept, but a removal that the source reports applies at once", () => {
   const { source, at } = link([entry(1), entry(2)], [copy(1), copy(2), copy(3)]);
   expect(at(1)).toEqual([]);
   source.changed([], ["a1"], 2);
   expect(at(3)).toEqual(["remove a1"]);
-  expect(at(holdMs)).toEqual(["remove a3", "remove a1"]);
+  expect(at(keepMs)).toEqual(["remove a3", "remove a1"]);
 });
 
-test("a list that has lost over half is held, and a service can still become empty and return", () => {
+test("a list that has lost over half is kept, and a service can still become empty and return", () => {
   const { source, target, at } = link([entry(1), entry(2)], [copy(1), copy(2)]);
-  source.listed([], holdMs);
-  expect(at(2 * holdMs - 1)).toEqual([]);
-  expect(at(2 * holdMs)).toEqual(["remove a2", "remove a1"]);
-  target.changed([], ["a1", "a2"], 2 * holdMs);
-  source.listed([entry(1)], 2 * holdMs);
-  expect(at(2 * holdMs)).toEqual(["put a1"]);
+  source.listed([], keepMs);
+  expect(at(2 * keepMs - 1)).toEqual([]);
+  expect(at(2 * keepMs)).toEqual(["remove a2", "remove a1"]);
+  target.changed([], ["a1", "a2"], 2 * keepMs);
+  source.listed([entry(1)], 2 * keepMs);
+  expect(at(2 * keepMs)).toEqual(["put a1"]);
 });
 
 test.for([
@@ -102,9 +102,9 @@ test.for([
     const afterStart = lists.map((list) => link(list, copies, durability).at(1));
     const afterOutage = lists.map((list) => {
       const { source, at } = link(all, copies, durability);
-      source.failed("down", holdMs);
-      source.listed(list, holdMs);
-      return at(holdMs);
+      source.failed("down", keepMs);
+      source.listed(list, keepMs);
+      return at(keepMs);
     });
     expect([...afterStart, ...afterOutage].map((steps) => steps?.length)).toEqual(removals);
   },
@@ -120,10 +120,10 @@ test("copies that have expired at a durable source are no sign that it has lost 
 test("a silent source removes nothing, however long, and creates nothing", () => {
   const { source, at } = link([entry(1)], [copy(2)]);
   source.failed("down", 1);
-  expect(at(100 * holdMs)).toEqual([]);
+  expect(at(100 * keepMs)).toEqual([]);
 });
 
-test("an original beats a copy at its address, even a held one, unless only the copy is up", () => {
+test("an original beats a copy at its address, even a kept one, unless only the copy is up", () => {
   const moved = entry(1, "original", { id: "moved" });
   expect(link([entry(1)], [moved, copy(1)]).at(1)).toEqual(["remove a1"]);
   expect(link([], [moved, copy(1)]).at(1)).toEqual(["remove a1"]);
@@ -132,7 +132,7 @@ test("an original beats a copy at its address, even a held one, unless only the 
   ]);
 });
 
-test("a held copy goes as soon as its provider has a copy under a new id", () => {
+test("a kept copy goes as soon as its provider has a copy under a new id", () => {
   const again = { id: "again" };
   expect(link([entry(1, "original", again)], [copy(1)]).at(1)).toEqual(["put again"]);
   expect(link([entry(1, "original", again)], [copy(1), entry(1, "this link", again)]).at(1)).toEqual([
@@ -146,7 +146,7 @@ test("an original or another link's copy with the same id is left alone", () => 
     entry(9, "another link", { id: "a2" }),
     entry(3, "another link"),
   ];
-  expect(link([entry(1), entry(2)], others).at(holdMs)).toEqual([]);
+  expect(link([entry(1), entry(2)], others).at(keepMs)).toEqual([]);
 });
 
 test("a refused write is reported, and repeated after a minute or when its original changes", () => {
@@ -179,9 +179,9 @@ test("persistent keys: a foreign value is reported, and the loss of most keys is
     listing([...copies, key("d", "foreign")]),
     persistentRules(() => true, source, ledger),
   );
-  expect(stepsOf(reconciler, 100 * holdMs)).toEqual(["put a"]);
-  expect(reconciler.plan(100 * holdMs)).toMatchObject({
-    held: [{ id: "b" }, { id: "c" }],
+  expect(stepsOf(reconciler, 100 * keepMs)).toEqual(["put a"]);
+  expect(reconciler.plan(100 * keepMs)).toMatchObject({
+    kept: [{ id: "b" }, { id: "c" }],
     skipped: [{ id: "d" }],
   });
 });
@@ -192,7 +192,7 @@ test("persistent keys that vanish during an outage stay, even if the source has 
   const rules = persistentRules(({ name }) => name === "a", source, new Set([copies[0]!.digest]));
   source.failed("down", 1);
   source.listed(others, 2);
-  expect(new Reconciler(source, listing(copies), rules).plan(3)?.held).toEqual(copies);
+  expect(new Reconciler(source, listing(copies), rules).plan(3)?.kept).toEqual(copies);
 });
 
 test("Dubbo's mappings are united, and its metadata is only added", () => {
@@ -206,7 +206,7 @@ test("Dubbo's mappings are united, and its metadata is only added", () => {
     key("/dubbo/metadata/x", "2"),
     key("/dubbo/metadata/z", "1"),
   ]);
-  const { puts, removals } = new Reconciler(source, target, sharedRules()).plan(holdMs)!;
+  const { puts, removals } = new Reconciler(source, target, sharedRules()).plan(keepMs)!;
   expect(puts.map(({ copy: { id, value } }) => `${id} ${value.bytes.toString()}`)).toEqual([
     "/dubbo/mapping/Greeter c,a,b",
     "/dubbo/metadata/y 1",

@@ -63,12 +63,12 @@ class Registry {
 
 export interface Outcome {
   readonly writes: number;
-  /** The most copies that were held at once. */
-  readonly heldMax: number;
+  /** The most copies that were kept at once. */
+  readonly keptMax: number;
 }
 
 /** `doubtsAll`: the link takes every registry for volatile. */
-export function simulate(seed: number, { holdMs = 300_000, doubtsAll = false } = {}): Outcome {
+export function simulate(seed: number, { keepMs = 300_000, doubtsAll = false } = {}): Outcome {
   const random = seededRandom(seed);
   const happens = (chance: number): boolean => random() < chance;
   const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)]!;
@@ -108,7 +108,7 @@ export function simulate(seed: number, { holdMs = 300_000, doubtsAll = false } =
     const listings = registries.map(
       ({ durability }) =>
         new Listing<LinkedInstance>(
-          { holdMs, isHome: false, durability: doubtsAll ? "volatile" : durability },
+          { keepMs, isHome: false, durability: doubtsAll ? "volatile" : durability },
           now,
         ),
     );
@@ -120,7 +120,7 @@ export function simulate(seed: number, { holdMs = 300_000, doubtsAll = false } =
     };
   };
   let link = startLink();
-  let [writes, heldMax, lastWriteAt] = [0, 0, 0];
+  let [writes, keptMax, lastWriteAt] = [0, 0, 0];
   const comebacks = new Map<Provider, number>();
   /**
    * A durable registry that has lost its data may look intact if some providers are back before the link is. The copies
@@ -142,7 +142,7 @@ export function simulate(seed: number, { holdMs = 300_000, doubtsAll = false } =
     if (happens(0.002)) link = startLink();
     const registry = pick(registries);
     if (happens(0.004)) registry.downUntil = now + random() * 400_000;
-    if (happens(0.002) && !registry.pushes && now >= registry.blindUntil + holdMs)
+    if (happens(0.002) && !registry.pushes && now >= registry.blindUntil + keepMs)
       [registry.blindUntil, registry.isIntact] = [now + random() * comebackMs, false];
     if (happens(0.002)) {
       registry.entries.clear();
@@ -174,15 +174,15 @@ export function simulate(seed: number, { holdMs = 300_000, doubtsAll = false } =
   const write = (target: Registry, reconciler: Reconciler<LinkedInstance>, isFaulty: boolean): void => {
     const plan = reconciler.plan(now);
     if (plan === null || now < target.downUntil) return;
-    heldMax = Math.max(heldMax, plan.held.length);
+    keptMax = Math.max(keptMax, plan.kept.length);
     const from = 1 - registries.indexOf(target);
     const source = registries[from]!;
     const isReliable =
       source.durability === "durable" && source.isIntact && link.listings[from]!.outage === null;
     // With this many steady providers, no list of it can lose over half of its originals.
     const steady = providers.filter(({ at, isSteady }) => at === source && isSteady).length;
-    if (isReliable && plan.held.length > 0 && steady >= providers.filter(({ isSteady }) => !isSteady).length)
-      fail(`the copy of ${plan.held[0]!.value.id} is held, although ${source.name} has lost nothing`);
+    if (isReliable && plan.kept.length > 0 && steady >= providers.filter(({ isSteady }) => !isSteady).length)
+      fail(`the copy of ${plan.kept[0]!.value.id} is kept, although ${source.name} has lost nothing`);
     /** A conditional write. One that fails may have been applied. */
     const attempt = (
       id: string,
@@ -245,5 +245,5 @@ export function simulate(seed: number, { holdMs = 300_000, doubtsAll = false } =
     );
     if (found !== expected) fail(`${registry.name} lists\n${found}\ninstead of\n${expected}`);
   }
-  return { writes, heldMax };
+  return { writes, keptMax };
 }

@@ -243,7 +243,7 @@ export class LocalMember implements RegistryMember {
     return this.starting;
   }
 
-  holdsReads(): boolean {
+  delaysReads(): boolean {
     return this.starting;
   }
 

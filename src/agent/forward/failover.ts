@@ -8,7 +8,7 @@ import { freshProbeMs, MemberChoice } from "./member-choice.ts";
 import { healths, isStale, lateMs, type Member, type Attempt, type Outcome } from "./member.ts";
 
 /** How long a request is tried again during an election. Consul's `rpc_hold_timeout` is the same. */
-const holdMs = 7_000;
+const retryForMs = 7_000;
 const pauseMs = 250;
 /** The longest time for a response, after the wait of a blocking query. */
 const responseMs = 30_000;
@@ -45,7 +45,7 @@ export class Failover implements Members {
     const waitEndsAtMs = performance.now() + waitMs;
     const probeAgeMs = request.isBackground ? backgroundProbeAgeMs : freshProbeMs;
     const tried = new Set<Member>();
-    let giveUpAtMs = performance.now() + holdMs;
+    let giveUpAtMs = performance.now() + retryForMs;
     let fallback: MemberResponse | null = null;
     let isWorthAnotherRound = false;
     let lastFailure = "";
@@ -68,13 +68,13 @@ export class Failover implements Members {
       const path = waitMs === 0 ? request.path : `${request.path}&wait=${leftMs}ms`;
       const timeoutMs = leftMs + responseMs;
       const outcome = await watched(member, { ...request, path, isRepeatable, timeoutMs });
-      if (waitMs > 0 && sentAtMs < waitEndsAtMs && performance.now() - sentAtMs > holdMs) {
+      if (waitMs > 0 && sentAtMs < waitEndsAtMs && performance.now() - sentAtMs > retryForMs) {
         // The query has waited as it should, so earlier failures are over.
         tried.clear();
         fallback = null;
         lastFailure = "";
       }
-      if (lastFailure === "" && fallback === null) giveUpAtMs = performance.now() + holdMs;
+      if (lastFailure === "" && fallback === null) giveUpAtMs = performance.now() + retryForMs;
       tried.add(member);
 
       if ("failure" in outcome) {

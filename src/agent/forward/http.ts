@@ -38,7 +38,7 @@ const requestsMax = 4_096;
 /** The largest body that a member takes. */
 const bodyLimits = { bytesMax: 4 * 1024 * 1024, timeoutMs: 30_000 };
 /** For all request bodies and unread responses together. */
-const heldBytesMax = 256 * 1024 * 1024;
+const bufferedBytesMax = 256 * 1024 * 1024;
 /** A larger transaction is not parsed to find out whether it only reads, because that would hold up heartbeats. */
 const parsedBytesMax = 128 * 1024;
 const unreadMs = 60_000;
@@ -64,7 +64,7 @@ export class HttpFront {
   readonly #options: HttpOptions;
   readonly #server = createServer({ keepAliveTimeout: keepAliveMs });
   #requests = 0;
-  #heldBytes = 0;
+  #bufferedBytes = 0;
 
   constructor(options: HttpOptions) {
     this.#options = options;
@@ -92,20 +92,20 @@ export class HttpFront {
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { socket } = request;
     const gone = new AbortController();
-    let held = 0;
+    let ownBytes = 0;
     let isOver = false;
-    const hold = (bytes: number): void => {
+    const countBytes = (bytes: number): void => {
       if (isOver) return;
-      held += bytes;
-      this.#heldBytes += bytes;
-      if (this.#heldBytes > heldBytesMax) socket.destroy();
+      ownBytes += bytes;
+      this.#bufferedBytes += bytes;
+      if (this.#bufferedBytes > bufferedBytesMax) socket.destroy();
     };
     const end = (): void => {
       if (isOver) return;
       isOver = true;
       socket.off("close", end);
       this.#requests -= 1;
-      this.#heldBytes -= held;
+      this.#bufferedBytes -= ownBytes;
       if (!response.writableEnded) gone.abort();
     };
     this.#requests += 1;
@@ -113,17 +113,21 @@ export class HttpFront {
     // The response to a pipelined request does not close with its connection.
     socket.setMaxListeners(0).once("close", end);
 
-    const { status, headers, body } = await this.#reply(request, gone.signal, hold).catch((error: unknown) =>
-      this.#refusal(error),
+    const { status, headers, body } = await this.#reply(request, gone.signal, countBytes).catch(
+      (error: unknown) => this.#refusal(error),
     );
-    hold(body.length);
+    countBytes(body.length);
     response.statusCode = status;
     for (const [name, value] of Object.entries(headers))
       if (value !== undefined && !connectionHeaders.has(name)) response.setHeader(spelling(name), value);
     response.setTimeout(unreadMs).end(body);
   }
 
-  async #reply(request: IncomingMessage, signal: AbortSignal, hold: (bytes: number) => void): Promise<Reply> {
+  async #reply(
+    request: IncomingMessage,
+    signal: AbortSignal,
+    countBytes: (bytes: number) => void,
+  ): Promise<Reply> {
     const { members, callers, nodeName, handleLocally } = this.#options;
     const { method = "", url = "", headers } = request;
     const address = remoteIp(request.socket);
@@ -148,7 +152,7 @@ export class HttpFront {
         request,
         bodyLimits,
         (failure, whole) => resolve(failure === null ? whole : failed(failure)),
-        hold,
+        countBytes,
       );
     });
     if (!Buffer.isBuffer(body)) return body;

@@ -153,7 +153,7 @@ export function stateOf(report: LinkReport | null): Link["state"] {
   return isIncomplete(report) ? "incomplete" : "in sync";
 }
 
-/** Copies that are held do not count: they go by themselves. */
+/** Copies that are kept after a doubtful list do not count: they go by themselves. */
 export function isIncomplete({ missingRights, notes, flows }: LinkReport): boolean {
   return Boolean(missingRights?.length) || notes.total > flows.reduce((sum, { held }) => sum + held, 0);
 }

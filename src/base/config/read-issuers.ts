@@ -159,8 +159,8 @@ class Fields {
       );
   }
 
-  check(holds: boolean, rule: string, field?: string): void {
-    if (holds) return;
+  check(isMet: boolean, rule: string, field?: string): void {
+    if (isMet) return;
     const place = field !== undefined && this.has(field) ? [...this.#place, field] : this.#place;
     this.#reading.problems.push(`in line ${this.#reading.lineOf(...place)}: ${rule}`);
   }

@@ -105,8 +105,8 @@ function isRecord(value: unknown): value is TokenFields {
 }
 
 function token(given: TokenFields, which: string, problems: string[]): AccessToken {
-  const check = (holds: boolean, rule: string): void => {
-    if (!holds) problems.push(`${which}: ${rule}`);
+  const check = (isMet: boolean, rule: string): void => {
+    if (!isMet) problems.push(`${which}: ${rule}`);
   };
   const { name, sha256, namespace = null, servicePrefix = null } = given;
   const rights = typeof given.rights === "string" ? given.rights.split(/[\s,]+/) : given.rights;

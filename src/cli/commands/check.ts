@@ -6,8 +6,8 @@ import { CommandFailure, exitCodes } from "../exit-codes.ts";
 export function define(command: Command): void {
   command.addArgument(conditionArgument()).action(async (condition: Condition) => {
     const { connection, printDone } = contextOf(command);
-    const { holds, words } = await find(connection, condition);
-    if (!holds) throw new CommandFailure(exitCodes.failed, words);
+    const { isMet, words } = await find(connection, condition);
+    if (!isMet) throw new CommandFailure(exitCodes.failed, words);
     printDone(words, { ok: true });
   });
 }

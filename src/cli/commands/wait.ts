@@ -25,8 +25,8 @@ export function define(command: Command): void {
         // A member that hangs must not prolong the wait.
         const leftMs = Math.max(attemptMsMin, Math.ceil(deadline - performance.now()));
         const timeoutMs = Math.min(connection.timeoutMs, leftMs);
-        const { holds, words } = await find({ ...connection, timeoutMs }, condition);
-        if (holds) return printDone(words, { ok: true });
+        const { isMet, words } = await find({ ...connection, timeoutMs }, condition);
+        if (isMet) return printDone(words, { ok: true });
         if (performance.now() >= deadline) {
           const what = condition === "ready" ? "Not ready" : "No leader";
           throw new CommandFailure(exitCodes.unavailable, `${what} after ${timeInWords(waitMs)}. ${words}`);

@@ -74,8 +74,8 @@ export const defaultRaftConfig: RaftConfig = {
 /** The errors in a configuration, one sentence each; empty when it is valid. */
 export function validateRaftConfig(config: RaftConfig): string[] {
   const faults: string[] = [];
-  const demand = (holds: boolean, sentence: string): void => {
-    if (!holds) faults.push(sentence);
+  const demand = (isMet: boolean, sentence: string): void => {
+    if (!isMet) faults.push(sentence);
   };
   for (const [name, value] of Object.entries(config)) {
     const min = mayBeZero.has(name) ? 0 : 1;

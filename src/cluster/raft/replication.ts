@@ -42,7 +42,7 @@ export class Replication {
    * what it has written.
    */
   quorumMatchIndex(): Index {
-    return quorumValue(this.#node.log.membership, (id) => this.#heldBy(id));
+    return quorumValue(this.#node.log.membership, (id) => this.#durableIndexOf(id));
   }
 
   /** The highest heartbeat round that a quorum acknowledged. This member acknowledges each at once. */
@@ -64,7 +64,7 @@ export class Replication {
     return lastContactMs !== null && this.#node.nowMs - lastContactMs <= electionTicks * tickMs;
   }
 
-  #heldBy(id: NodeId): Index {
+  #durableIndexOf(id: NodeId): Index {
     return id === this.#node.id ? this.#node.log.durableIndex : (this.#counting(id)?.matchIndex ?? 0);
   }
 

@@ -96,7 +96,7 @@ export interface RegistryMember {
   /** How old this member's state may be at most, milliseconds; `unknownStaleMs` while unknown. */
   staleMs(): number;
   /** Whether local reads still wait for this member to catch up. That ends a few seconds after its start. */
-  holdsReads(): boolean;
+  delaysReads(): boolean;
   /** Whether clients from before this member's restart may still be reconnecting. */
   hasJustRestarted(): boolean;
   /** Why this member cannot serve clients; null while it can. */

@@ -340,7 +340,7 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.#clients.areReturning;
   }
 
-  holdsReads(): boolean {
+  delaysReads(): boolean {
     return this.reads.isStarting;
   }
 

@@ -312,14 +312,14 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   #heartbeatFrame(): Buffer {
     const now = performance.now();
     const last = this.#lastHeartbeat;
-    const echo = last === null ? null : { sentAt: last.sentAt, heldMs: now - last.receivedAt };
+    const echo = last === null ? null : { sentAt: last.sentAt, delayMs: now - last.receivedAt };
     return linkHeartbeatFrame({ sentAt: now, echo });
   }
 
   #receiveHeartbeat({ sentAt, echo }: LinkHeartbeat): void {
     const now = performance.now();
     this.#lastHeartbeat = { sentAt, receivedAt: now };
-    if (echo !== null) this.#roundTripMs = Math.max(0, now - echo.sentAt - echo.heldMs);
+    if (echo !== null) this.#roundTripMs = Math.max(0, now - echo.sentAt - echo.delayMs);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Requests that only read keys. This member serves them from its memory, without an entry in the log. */
 
-import { holdsForAll } from "../../state/keyspace/comparison.ts";
+import { isTrueForAll } from "../../state/keyspace/comparison.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { LongResponse, type GrpcCall } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
@@ -103,7 +103,7 @@ function readBranch(caller: Caller, request: TxnRequest, budget: ReadBudget): St
     mustSeeRange(caller, comparison);
     const keys = view.keys(comparison)?.keys ?? [];
     budget.visited(keys.length);
-    return holdsForAll(comparison, keys);
+    return isTrueForAll(comparison, keys);
   });
   const header = { revision: view.revision };
   const reads = (succeeded ? request.success : request.failure).map(({ range: read, txn }) =>

@@ -18,7 +18,7 @@ const taggedName = givenName.extend({ tag: text });
 export const listenToConfigurations = { ...policies.readConfigurations, shows: "nothing" } as const;
 
 /**
- * Without a scope, a starting member does not hold the request. After an outage Python's client connects twice, and it
+ * Without a scope, a starting member does not delay the request. After an outage Python's client connects twice, and it
  * stops listening for good if a request is still open on its first connection.
  */
 const listenAtOnce = { ...listenToConfigurations, scope: "nothing" } as const;

@@ -42,13 +42,13 @@ export class ListenedConfiguration {
 
   /**
    * Records the client's MD5, and returns whether the client must read the configuration now. A starting member would
-   * hold that read, so it sends a reminder instead.
+   * delay that read, so it sends a reminder instead.
    */
   report({ view, member }: Caller, md5: string): boolean {
     this.#listener.md5 = shortCopy(md5);
     this.#listener.reportedAtMs = performance.now();
     if (!hasChanged(view, this.#name, md5)) this.#stopReminding();
-    else if (member.holdsReads()) this.#remind(0);
+    else if (member.delaysReads()) this.#remind(0);
     else return true;
     return false;
   }

@@ -59,7 +59,7 @@ class AssignmentTopic implements Topic<Assignment> {
   #otherRegions: OtherRegions | null = null;
   #hostNames: ReadonlySet<string> = new Set();
   /** Since when responses wait for lookups. Null if they do not. */
-  #heldSinceMs: number | null = null;
+  #delayedSinceMs: number | null = null;
 
   constructor(
     shared: Shared,
@@ -100,7 +100,7 @@ class AssignmentTopic implements Topic<Assignment> {
       zones,
       far,
       split,
-      isHeld: this.#mustHold(),
+      isDelayed: this.#mustDelay(),
     });
   }
 
@@ -110,11 +110,11 @@ class AssignmentTopic implements Topic<Assignment> {
   }
 
   /** A steady stream of new names must not hold back responses for ever. */
-  #mustHold(): boolean {
+  #mustDelay(): boolean {
     const { lookups } = this.#shared;
     const isWaiting = [...this.#hostNames].some((name) => lookups.isPending(name));
-    this.#heldSinceMs = isWaiting ? (this.#heldSinceMs ?? performance.now()) : null;
-    return this.#heldSinceMs !== null && performance.now() - this.#heldSinceMs < firstLookupMs;
+    this.#delayedSinceMs = isWaiting ? (this.#delayedSinceMs ?? performance.now()) : null;
+    return this.#delayedSinceMs !== null && performance.now() - this.#delayedSinceMs < firstLookupMs;
   }
 
   #watch(names: ReadonlySet<string>): void {
@@ -131,7 +131,7 @@ interface Content {
   readonly zones: ReadonlySet<string | null>;
   readonly far: readonly FarInstance[];
   readonly split: TrafficSplit;
-  readonly isHeld: boolean;
+  readonly isDelayed: boolean;
 }
 
 /** An assignment with more instances is encoded in turns. */
@@ -145,7 +145,7 @@ export class Assignment {
    * Some host names are being looked up, and another assignment follows. This one must not be sent: it could be empty,
    * and gRPC fails calls at once on an empty list.
    */
-  readonly isHeld: boolean;
+  readonly isDelayed: boolean;
   readonly #shared: Shared;
   readonly #content: Content;
   /** For each zone of the instances, and under "" for callers elsewhere. */
@@ -158,7 +158,7 @@ export class Assignment {
   constructor(shared: Shared, content: Content) {
     this.name = content.name;
     this.instanceCount = content.instances.length + content.far.length;
-    this.isHeld = content.isHeld;
+    this.isDelayed = content.isDelayed;
     this.#shared = shared;
     this.#content = content;
   }

@@ -308,9 +308,9 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
     const assignmentOf = (name: string): Assignment | undefined => this.#followed.get(name)?.value;
     for (const name of names) {
       const assignment = assignmentOf(name);
-      if (assignment?.isHeld === false && !assignment.isQuickFor(this.#zone))
+      if (assignment?.isDelayed === false && !assignment.isQuickFor(this.#zone))
         void this.#sendWhenEncoded(assignment);
-      if (assignment?.isHeld === true || this.#encoding.has(name)) this.#unsent.add(name);
+      if (assignment?.isDelayed === true || this.#encoding.has(name)) this.#unsent.add(name);
       else this.#unsent.delete(name);
     }
     const ready = names.filter((name) => !this.#unsent.has(name));

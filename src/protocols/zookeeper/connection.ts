@@ -108,9 +108,9 @@ export class Connection implements Watcher {
   async serve(): Promise<void> {
     const socket = this.#socket;
     socket.setTimeout(this.#port.bodyMs, () => socket.destroy());
-    const held = this.#core.overload.bodyMemory("read").hold(socket, () => socket.destroy());
+    const tracked = this.#core.overload.bodyMemory("read").track(socket, () => socket.destroy());
     try {
-      for await (const request of requestsFrom(socket, (bytes) => held.add(bytes))) {
+      for await (const request of requestsFrom(socket, (bytes) => tracked.add(bytes))) {
         // Responses keep their order, so a ping must not wait for its round any longer.
         if (this.#isPinging) this.#core.shared(RenewalRounds).hurry(this.#login.request.address);
         if (this.#isPinging || this.#pipeline.isFull || !writes.has(operationOf(request)))

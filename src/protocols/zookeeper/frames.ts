@@ -27,11 +27,11 @@ const framing: Framing = {
   endedWithin: () => new JuteError("the connection ended within a request"),
 };
 
-/** `hold` is called with the bytes that arrive, and with a negative number when a request is taken. */
-export function requestsFrom(socket: Socket, hold: (bytes: number) => void): AsyncIterable<Buffer> {
+/** `countBytes` is called with the bytes that arrive, and with a negative number when a request is taken. */
+export function requestsFrom(socket: Socket, countBytes: (bytes: number) => void): AsyncIterable<Buffer> {
   const take = (request: Buffer): Buffer => {
-    hold(-framing.prefixBytes - request.length);
+    countBytes(-framing.prefixBytes - request.length);
     return request;
   };
-  return new FrameReader(socket, framing, take, hold);
+  return new FrameReader(socket, framing, take, countBytes);
 }

@@ -13,13 +13,13 @@ export const uncountedBytes = 2 * 1024 * 1024;
 
 export class Output {
   readonly #socket: Socket;
-  readonly #held: ReturnType<BodyMemory["hold"]>;
+  readonly #tracked: ReturnType<BodyMemory["track"]>;
   #countedBytes = 0;
 
   /** `unread`: shared by all connections. */
   constructor(socket: Socket, unread: BodyMemory) {
     this.#socket = socket;
-    this.#held = unread.hold(socket, () => socket.destroy());
+    this.#tracked = unread.track(socket, () => socket.destroy());
     socket.on("drain", () => this.#count());
   }
 
@@ -37,7 +37,7 @@ export class Output {
 
   #count(): void {
     const bytes = Math.max(0, this.#socket.writableLength - uncountedBytes);
-    this.#held.add(bytes - this.#countedBytes);
+    this.#tracked.add(bytes - this.#countedBytes);
     this.#countedBytes = bytes;
   }
 }

@@ -268,7 +268,7 @@ class Reader {
         else if (rights.isLimited) changes = selection.visibleTo(rights, changes);
         const work = changes.length === 0 ? undefined : sink.changed(last, changes);
         if (work instanceof Iterator) yield* work as Steps<void>;
-        else this.#holdDrains(work, first);
+        else this.#delayDrains(work, first);
       } catch (bug) {
         this.#fail([follower], last, bug);
       }
@@ -276,7 +276,7 @@ class Reader {
     }
   }
 
-  #holdDrains(work: unknown, first: number): void {
+  #delayDrains(work: unknown, first: number): void {
     if (!(work instanceof Promise) || this.#unfinished.has(work)) return;
     this.#unfinished.set(work, first);
     void work.catch((bug: unknown) => this.#report(bug)).then(() => this.#unfinished.delete(work));
@@ -292,7 +292,7 @@ class Reader {
     if (follower.isClosed) return;
     const { sink } = follower;
     try {
-      if (sink.lost === undefined) this.#holdDrains(sink.changed(from - 1, []), follower.from);
+      if (sink.lost === undefined) this.#delayDrains(sink.changed(from - 1, []), follower.from);
       else follower.close();
       sink.lost?.(from, bug);
     } catch (error) {

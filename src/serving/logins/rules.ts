@@ -39,13 +39,13 @@ export function lacksClaims(claims: Claims, issuer: IssuerSettings): boolean {
 
 /** The first matching rule for each token, in the order of the file. */
 export function matchingRules(claims: Claims, { rules }: IssuerSettings): readonly LoginRule[] {
-  const matching = rules.filter(({ when }) => when.every((condition) => holds(claims, condition)));
+  const matching = rules.filter(({ when }) => when.every((condition) => isMet(claims, condition)));
   return matching.filter(({ token }, i) => matching.findIndex((rule) => rule.token === token) === i);
 }
 
 /** For claims that no rule matches. */
 export function notAdmitted(claims: Claims, issuer: IssuerSettings, person: Person): RollcallError {
-  const failed = issuer.rules.map(({ when }) => when.find((condition) => !holds(claims, condition)));
+  const failed = issuer.rules.map(({ when }) => when.find((condition) => !isMet(claims, condition)));
   // Without the values of the rules, which are nobody's business who has no access.
   const reasons = new Set(failed.map((condition) => failureInWords(claims, condition!)));
   return new RollcallError(
@@ -54,7 +54,7 @@ export function notAdmitted(claims: Claims, issuer: IssuerSettings, person: Pers
   );
 }
 
-function holds(claims: Claims, { claim, comparison, value }: Condition): boolean {
+function isMet(claims: Claims, { claim, comparison, value }: Condition): boolean {
   const found = valueAt(claims, claim);
   // Some issuers send a list of one as a plain text. A part of a text never counts: `admins` is not in `not-admins`.
   if (comparison === "contains") return [found].flat().some((item) => asText(item) === value);

@@ -7,7 +7,7 @@
 import type { Writable } from "node:stream";
 import { Bag, type InBag } from "../../base/lib/bag.ts";
 
-interface HeldBody extends InBag {
+interface TrackedBody extends InBag {
   bytes: number;
   /** Null once the whole body is there. */
   refuse: (() => void) | null;
@@ -15,16 +15,16 @@ interface HeldBody extends InBag {
 
 export class BodyMemory {
   readonly bytesMax: number;
-  readonly #bodies = new Bag<HeldBody>();
+  readonly #bodies = new Bag<TrackedBody>();
   #bytes = 0;
 
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax;
   }
 
-  /** Holds a body until `response` closes. `refuse` is called if it must go before it is complete. */
-  hold(response: Writable, refuse: () => void): { add: (bytes: number) => void; complete: () => void } {
-    const body: HeldBody = { bytes: 0, refuse, place: -1 };
+  /** Counts a body until `response` closes. `refuse` is called if it must go before it is complete. */
+  track(response: Writable, refuse: () => void): { add: (bytes: number) => void; complete: () => void } {
+    const body: TrackedBody = { bytes: 0, refuse, place: -1 };
     this.#bodies.add(body);
     response.on("close", () => this.#drop(body));
     return {
@@ -41,7 +41,7 @@ export class BodyMemory {
   }
 
   #refuseLargest(): void {
-    let largest: HeldBody | null = null;
+    let largest: TrackedBody | null = null;
     // If bodies are equally large, an older one is refused, because it may be stuck.
     for (const body of this.#bodies)
       if (body.refuse !== null && body.bytes >= (largest?.bytes ?? 1)) largest = body;
@@ -50,7 +50,7 @@ export class BodyMemory {
     largest.refuse?.();
   }
 
-  #drop(body: HeldBody): void {
+  #drop(body: TrackedBody): void {
     if (this.#bodies.delete(body)) this.#bytes -= body.bytes;
   }
 }

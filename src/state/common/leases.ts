@@ -65,7 +65,7 @@ export class Leases {
   }
 
   grant(holder: LeaseHolder, dueAt: number, via: number): void {
-    this.#hold(holder);
+    this.#occupy(holder);
     this.#free.delete(holder.slot);
     this.#renew(holder, dueAt, via);
     this.#due.set(holder.slot, dueAt);
@@ -117,7 +117,7 @@ export class Leases {
   /** At load. Returns false if another holder has the slot. */
   load(holder: LeaseHolder): boolean {
     if (this.holderOf(holder.slot) !== null) return false;
-    this.#hold(holder);
+    this.#occupy(holder);
     return true;
   }
 
@@ -132,7 +132,7 @@ export class Leases {
     return block;
   }
 
-  /** At load, after all blocks: slots that are held become due, and the others are free. */
+  /** At load, after all blocks: slots that are occupied become due, and the others are free. */
   *loaded(): Generator<undefined> {
     for (let slot = 0; slot < this.#end; slot += 1) {
       const holder = this.holderOf(slot);
@@ -144,7 +144,7 @@ export class Leases {
     }
   }
 
-  #hold(holder: LeaseHolder): void {
+  #occupy(holder: LeaseHolder): void {
     const { slot, incarnation } = holder;
     this.#block(blockOf(slot)).holders[slot % slotsPerBlock] = holder;
     this.#byIncarnation.set(incarnation, holder);
@@ -194,7 +194,7 @@ class LeaseBlock extends Recorded {
   }
 
   /**
-   * Up to the last slot that is held: most registries are small, and every renewal writes and hashes a whole
+   * Up to the last slot that is occupied: most registries are small, and every renewal writes and hashes a whole
    * block.
    */
   override recordValue(): readonly unknown[] {

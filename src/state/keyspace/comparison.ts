@@ -3,17 +3,17 @@
 import type { Comparison, Key } from "./model.ts";
 
 /** `keys` are the keys in the range of the comparison. */
-export function holdsForAll(comparison: Comparison, keys: Iterable<Key>): boolean {
+export function isTrueForAll(comparison: Comparison, keys: Iterable<Key>): boolean {
   let isEmpty = true;
   for (const key of keys) {
     isEmpty = false;
-    if (!holds(comparison, key)) return false;
+    if (!isTrue(comparison, key)) return false;
   }
-  return !isEmpty || holds(comparison, null);
+  return !isEmpty || isTrue(comparison, null);
 }
 
 /** `key`: null for a missing one. */
-function holds({ target, is, value }: Comparison, key: Key | null): boolean {
+function isTrue({ target, is, value }: Comparison, key: Key | null): boolean {
   if (target === "value") {
     if (key === null) return false;
     return isOrdered(is, Buffer.compare(key.value, value));

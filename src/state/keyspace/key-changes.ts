@@ -174,8 +174,8 @@ export class KeyChanges {
     for (const change of changes) this.#keyspace.noteChange(change);
     for (const { after } of changes) {
       const described = after && this.#described.get(after.name);
-      const held = described && this.#keyspace.lease(after.lease);
-      if (held) announce(this.#context, after, described, held.lease);
+      const granted = described && this.#keyspace.lease(after.lease);
+      if (granted) announce(this.#context, after, described, granted.lease);
     }
     for (const registration of former)
       if (registration !== null) followRemainingKeys(this.#context, registration);
@@ -184,8 +184,8 @@ export class KeyChanges {
   /** Before the rule `severalKeys`. */
   #changeInstanceOfSoleKey({ before, after }: Change): void {
     const described = after && this.#described.get(after.name);
-    const held = described && this.#keyspace.lease(after.lease);
-    if (held) after.announce(registerDescribed(this.#context, described, held.lease));
+    const granted = described && this.#keyspace.lease(after.lease);
+    if (granted) after.announce(registerDescribed(this.#context, described, granted.lease));
     if (before === null || before.incarnation === after?.incarnation) return;
     const former = instanceOf(this.#context, before);
     if (former !== null) removeDescribed(this.#context, former);

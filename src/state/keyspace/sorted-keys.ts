@@ -92,11 +92,11 @@ export class SortedKeys {
 }
 
 /** The first position from which on the condition holds, by binary search; `length` for none. */
-function firstWhere(length: number, holds: (position: number) => boolean): number {
+function firstWhere(length: number, isMet: (position: number) => boolean): number {
   let [from, to] = [0, length];
   while (from < to) {
     const middle = (from + to) >>> 1;
-    if (holds(middle)) to = middle;
+    if (isMet(middle)) to = middle;
     else from = middle + 1;
   }
   return from;

@@ -5,7 +5,7 @@
 
 import type { Transaction, TransactionResult, WriterLimits } from "./commands.ts";
 import { failure, type Failure } from "../common/failure.ts";
-import { holdsForAll } from "./comparison.ts";
+import { isTrueForAll } from "./comparison.ts";
 import { instanceOf } from "./described-instance.ts";
 import { KeyChanges } from "./key-changes.ts";
 import { bytesOf, type Keyspace, type KeyspaceContext } from "./keyspace.ts";
@@ -101,7 +101,7 @@ class Run {
   }
 
   #compare(branch: TransactionParts): void {
-    const succeeded = branch.compare.every((comparison) => this.#holds(comparison));
+    const succeeded = branch.compare.every((comparison) => this.#isTrue(comparison));
     this.#succeeded.set(branch, succeeded);
     for (const operation of succeeded ? branch.success : branch.failure)
       if (operation.kind === "branch") this.#compare(operation);
@@ -126,7 +126,7 @@ class Run {
       case "read":
         return this.#read(operation);
       case "check":
-        if (operation.comparisons.every((comparison) => this.#holds(comparison))) return { kind: "check" };
+        if (operation.comparisons.every((comparison) => this.#isTrue(comparison))) return { kind: "check" };
         throw new CheckFailed(position);
       case "branch":
         return this.#branch(operation);
@@ -197,8 +197,8 @@ class Run {
     return { kind: "read", keys, count };
   }
 
-  #holds(comparison: Comparison): boolean {
-    return holdsForAll(comparison, this.#range(comparison));
+  #isTrue(comparison: Comparison): boolean {
+    return isTrueForAll(comparison, this.#range(comparison));
   }
 
   #range({ name, end }: KeyRange): Iterable<StoredKey> {

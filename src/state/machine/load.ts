@@ -274,8 +274,8 @@ class Loading {
     // The service's own strings, which all its instances share.
     const { namespace, name } = service;
     const registration = decode(value, key, (fields) => {
-      const holdsChange = key.startsWith("registration/");
-      const read = Registration.read({ namespace, service: name, id: copyOf(id) }, holdsChange, fields);
+      const canStoreChange = key.startsWith("registration/");
+      const read = Registration.read({ namespace, service: name, id: copyOf(id) }, canStoreChange, fields);
       read.instance = this.#originals.storedInstance(read.instance);
       if (fields.hasMore())
         fields.nestedOrNull("change", (inner) => this.#readChangeOfInstance(service, read, inner));

@@ -37,9 +37,9 @@ function isWrittenLater({ events }: MachineState, key: StoredKey, other: StoredK
 
 /** The key's lease was renewed without the instance. So a later key has expired, and protection keeps the instance. */
 function isLeftBehind({ registry, keyspace }: MachineState, key: StoredKey): boolean {
-  const [holder, held] = [registry.leases.find(key.incarnation), keyspace.lease(key.lease)];
-  if (!(holder instanceof Registration) || holder.suspicion === null || held === null) return false;
-  return held.dueAt - held.lease.ttlMs > holder.suspicion.lastRenewal;
+  const [holder, granted] = [registry.leases.find(key.incarnation), keyspace.lease(key.lease)];
+  if (!(holder instanceof Registration) || holder.suspicion === null || granted === null) return false;
+  return granted.dueAt - granted.lease.ttlMs > holder.suspicion.lastRenewal;
 }
 
 const keysPerWrite = 100;

@@ -20,7 +20,7 @@ interface PersistJob {
   readonly run: (done: StorageDone) => void;
 }
 
-interface HeldMessage {
+interface WaitingMessage {
   readonly afterSeq: number;
   readonly message: Message;
 }
@@ -30,7 +30,7 @@ export class PersistQueue {
   readonly #driver: RaftDriver;
   readonly #measurements: Measurements;
   #unfinished: PersistJob[] = [];
-  #held: HeldMessage[] = [];
+  #waitingMessages: WaitingMessage[] = [];
   #lastSeq = 0;
   #durableSeq = 0;
   #hasFailed = false;
@@ -66,7 +66,7 @@ export class PersistQueue {
   send(message: Message, afterSeq: number): void {
     if (this.#hasFailed) return;
     if (afterSeq <= this.#durableSeq) this.#options.ports.peers.send(message);
-    else this.#held.push({ afterSeq, message });
+    else this.#waitingMessages.push({ afterSeq, message });
   }
 
   #start(job: PersistJob): void {
@@ -89,23 +89,23 @@ export class PersistQueue {
       this.#measurements.recentLagMs,
     );
     if (job.entries > 0) this.#measurements.written(startedAtMs);
-    this.#sendHeld();
+    this.#sendWaiting();
     this.#driver.enqueue({ kind: "stored", seq: job.seq });
   }
 
   /** Raft needs no order among messages. */
-  #sendHeld(): void {
-    if (this.#held.length === 0) return;
-    const held = this.#held;
-    this.#held = held.filter((each) => each.afterSeq > this.#durableSeq);
-    for (const { message, afterSeq } of held)
+  #sendWaiting(): void {
+    if (this.#waitingMessages.length === 0) return;
+    const waitingMessages = this.#waitingMessages;
+    this.#waitingMessages = waitingMessages.filter((each) => each.afterSeq > this.#durableSeq);
+    for (const { message, afterSeq } of waitingMessages)
       if (afterSeq <= this.#durableSeq) this.#options.ports.peers.send(message);
   }
 
   #failed(failure: StorageFailure): void {
     if (failure.kind === "failed") {
       this.#hasFailed = true;
-      this.#held = [];
+      this.#waitingMessages = [];
       this.#unfinished = [];
     } else this.#tryAgainLater(failure);
     this.#driver.storageFailed("log", failure);

@@ -19,7 +19,7 @@ export interface LinkHeartbeat {
    * The `sentAt` of the last link heartbeat that the sender has received, and how long ago it came; null
    * before any.
    */
-  readonly echo: { readonly sentAt: number; readonly heldMs: number } | null;
+  readonly echo: { readonly sentAt: number; readonly delayMs: number } | null;
 }
 
 export type StreamFrame =
@@ -46,7 +46,7 @@ export function responseFrame(number: number, response: PeerResponse): Buffer {
 
 export function linkHeartbeatFrame({ sentAt, echo }: LinkHeartbeat): Buffer {
   return encodeFrame(
-    encode([kinds.linkHeartbeat, sentAt, echo === null ? null : [echo.sentAt, echo.heldMs]]),
+    encode([kinds.linkHeartbeat, sentAt, echo === null ? null : [echo.sentAt, echo.delayMs]]),
   );
 }
 
@@ -76,6 +76,6 @@ export function readStreamFrame(body: Uint8Array): StreamFrame {
 function readLinkHeartbeat(fields: FieldReader): LinkHeartbeat {
   return {
     sentAt: fields.number(0),
-    echo: fields.nestedOrNull("echo", (echo) => ({ sentAt: echo.number(0), heldMs: echo.number(0) })),
+    echo: fields.nestedOrNull("echo", (echo) => ({ sentAt: echo.number(0), delayMs: echo.number(0) })),
   };
 }

@@ -22,9 +22,9 @@ export function withOrigin(
 /** The link of this cluster that has granted a lease of etcd. */
 export function linkOfLease(registry: RegistryView, lease: bigint): string | null {
   if (!isLinkLease(lease)) return null;
-  const holds = ({ name: service }: { readonly name: string }): boolean =>
+  const hasKey = ({ name: service }: { readonly name: string }): boolean =>
     registry
       .instance({ namespace: linksNamespace, service, id: recordId })
       ?.declared.metadata.some(([key, mark]) => key === "mark" && isLeaseOfLink(lease, mark)) === true;
-  return registry.services(linksNamespace).find(holds)?.name ?? null;
+  return registry.services(linksNamespace).find(hasKey)?.name ?? null;
 }

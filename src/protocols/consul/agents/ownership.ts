@@ -63,15 +63,15 @@ export function asSender(call: ConsulCall, node: Instance): ConsulCall {
   return call.caller.name === anonymousName ? asWriterOf(call, node) : asAgent(call);
 }
 
-/** The node in the path. Throws `conflict` unless the sender has claimed it and `holds` is true. The agent then claims it again. */
+/** The node in the path. Throws `conflict` unless the sender has claimed it and `isMet` is true. The agent then claims it again. */
 export async function claimedNode(
   call: ConsulCall,
-  holds = (node: Instance): boolean => aliveCheckOf(node) !== undefined,
+  isMet = (node: Instance): boolean => aliveCheckOf(node) !== undefined,
 ): Promise<Instance> {
   const { node: name = "" } = call.names;
   const find = (): Instance | null => {
     const node = agentNode(call, name);
-    return node !== null && isClaimedBySender(call, node) && holds(node) ? node : null;
+    return node !== null && isClaimedBySender(call, node) && isMet(node) ? node : null;
   };
   const node = find() ?? (await call.caller.read({ consistency: "linearizable" }).then(find));
   if (node !== null) return node;

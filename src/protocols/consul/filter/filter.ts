@@ -32,26 +32,26 @@ function compile(expression: Expression, shape: Shape): Filter {
 function select(match: Match, depth: number, shape: Shape): Filter {
   const name = match.selector[depth];
   if (name === undefined) {
-    const holds = compare(match, shape);
-    return (value) => holds(value) !== match.isNegated;
+    const passes = compare(match, shape);
+    return (value) => passes(value) !== match.isNegated;
   }
   if (typeof shape !== "string" && "list" in shape) {
-    const holds = select(match, depth, shape.list);
-    return (list) => Array.isArray(list) && list.some(holds);
+    const passes = select(match, depth, shape.list);
+    return (list) => Array.isArray(list) && list.some(passes);
   }
   if (typeof shape !== "string" && "map" in shape) {
-    const holds = select(match, depth + 1, shape.map);
+    const passes = select(match, depth + 1, shape.map);
     // A missing key is empty, equals nothing and contains nothing. Consul lets it pass `matches` and `not matches`.
     const ifMissing = match.operator === "matches" || (match.operator === "is empty") !== match.isNegated;
     return (map) => {
       const value = fieldOf(map, name);
-      return value === undefined ? ifMissing : holds(value);
+      return value === undefined ? ifMissing : passes(value);
     };
   }
   if (typeof shape === "string" || !Object.hasOwn(shape.fields, name))
     throw invalidFilter(`Selector ${preview(match.selector.slice(0, depth + 1).join("."))} is not valid`);
-  const holds = select(match, depth + 1, shape.fields[name]!);
-  return (object) => holds(fieldOf(object, name));
+  const passes = select(match, depth + 1, shape.fields[name]!);
+  return (object) => passes(fieldOf(object, name));
 }
 
 function fieldOf(object: unknown, name: string): unknown {

@@ -19,7 +19,7 @@ export async function* linesOf(
 ): AsyncGenerator<string, void> {
   let parts: Buffer[] = [];
   let bytes = 0;
-  const held = memory.hold(response, () => request.destroy());
+  const tracked = memory.track(response, () => request.destroy());
   // Leaving the loop must not close the connection: the client still gets a response on it.
   const chunks: AsyncIterable<Buffer> = request.iterator({ destroyOnReturn: false });
   try {
@@ -30,12 +30,12 @@ export async function* linesOf(
         rest = rest.subarray(part.length + 1);
         parts.push(part);
         bytes += part.length;
-        held.add(part.length);
+        tracked.add(part.length);
         if (bytes > bytesMax)
           throw new RollcallError("too_large", `A line may be up to ${bytesMax} bytes long.`);
         if (end < 0) continue;
         yield Buffer.concat(parts).toString();
-        held.add(-bytes);
+        tracked.add(-bytes);
         parts = [];
         bytes = 0;
       }

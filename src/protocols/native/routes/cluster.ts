@@ -181,13 +181,13 @@ async function explainRefusal(
   member: MemberFacts,
   id: string,
   reason: string,
-  holds: (picture: ClusterPicture, id: string) => boolean = () => true,
+  isMet: (picture: ClusterPicture, id: string) => boolean = () => true,
 ): Promise<never> {
   const isRefusal =
     error instanceof RollcallError && (error.code === "conflict" || error.code === "unavailable");
   if (!isRefusal || error.outcome !== "not_applied") throw error;
   const picture = await member.cluster();
-  if (!picture.members.some((one) => one.id === id) || !holds(picture, id)) throw error;
+  if (!picture.members.some((one) => one.id === id) || !isMet(picture, id)) throw error;
   throw new RollcallError("conflict", `${reason}. GET /v1/cluster shows every member.`, { cause: error });
 }
 

@@ -127,9 +127,9 @@ export class Http2Call implements IncomingCall, ServedRequest {
   }
 
   /** Counts the part of a message that has arrived among the bodies that this member holds. */
-  #hold(priority: Priority): ReturnType<BodyMemory["hold"]> {
+  #track(priority: Priority): ReturnType<BodyMemory["track"]> {
     const memory = this.#connection.shared.core.overload.bodyMemory(priority);
-    return memory.hold(this.output, () =>
+    return memory.track(this.output, () =>
       this.fail(new RollcallError("overloaded", "This member holds too many requests.")),
     );
   }
@@ -139,29 +139,29 @@ export class Http2Call implements IncomingCall, ServedRequest {
       () => this.fail(new RollcallError("unavailable", "the request did not arrive in time")),
       this.bodyMs,
     );
-    const held = this.#hold(priority);
+    const tracked = this.#track(priority);
     try {
-      const request = await onlyMessage(this.output, messageBytesMax, held.add);
+      const request = await onlyMessage(this.output, messageBytesMax, tracked.add);
       // The client has already been sent the error.
       if (this.#endedBy !== null) throw this.#endedBy;
       return request;
     } finally {
       clearTimeout(deadline);
-      held.complete();
+      tracked.complete();
     }
   }
 
   #streamOf({ request, response, policy }: Method, subscription: Subscription): Stream<unknown, unknown> {
-    const held = this.#hold(policy.priority);
+    const tracked = this.#track(policy.priority);
     const read = (message: Buffer): unknown => {
       // A client whose token was removed may go on sending.
       if (this.#endedBy !== null) throw this.#endedBy;
       subscription.caller.core.requests.add(this.address, subscription.holder);
-      held.add(-prefixBytes - message.length);
+      tracked.add(-prefixBytes - message.length);
       return decode(request, message);
     };
     return {
-      requests: new MessageReader(this.output, messageBytesMax, read, (bytes) => held.add(bytes)),
+      requests: new MessageReader(this.output, messageBytesMax, read, (bytes) => tracked.add(bytes)),
       send: (message) => this.#responder.send(response.encode(message)),
       sendFrame: (frame) => this.#responder.sendFrame(frame),
       end: (error) => this.end(error),

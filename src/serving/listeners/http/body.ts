@@ -164,14 +164,14 @@ function receive(
   { bytesMax, timeoutMs, memory }: BytesOptions,
 ): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const held = memory.hold(response, () => {
+    const tracked = memory.track(response, () => {
       reject(tooManyBodies(memory));
       stop("broken");
     });
     const done: Parameters<typeof readBody>[2] = (failure, bytes) => {
       switch (failure) {
         case null:
-          held.complete();
+          tracked.complete();
           return resolve(bytes);
         case "tooLarge":
           return reject(tooLarge(request, bytesMax));
@@ -183,7 +183,7 @@ function receive(
           return reject(clientGone());
       }
     };
-    const stop = readBody(request, { bytesMax, timeoutMs }, done, (size) => held.add(size));
+    const stop = readBody(request, { bytesMax, timeoutMs }, done, (size) => tracked.add(size));
   });
 }
 

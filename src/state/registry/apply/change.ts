@@ -281,7 +281,7 @@ function announce(
   if (isOneRecord) {
     // The record of an instance has no room for a previous one.
     const isOnlyInstance = event.type === "put" && event.previous === undefined;
-    const partOf = isOnlyInstance && registration?.holdsChange === true ? registration : null;
+    const partOf = isOnlyInstance && registration?.canStoreChange === true ? registration : null;
     const change = new ServiceChange(service, { at: state.now, line, event }, partOf);
     if (partOf === null) state.changed.put(change);
     events.push(change);

@@ -98,18 +98,18 @@ export class Holds extends Recorded {
 
   end(now: number): void {
     this.endedAt = now;
-    this.all = this.all.map((hold) => ({ ...hold, isEnded: true }));
+    this.all = this.all.map((trouble) => ({ ...trouble, isEnded: true }));
   }
 
   override recordValue(): readonly unknown[] {
-    const all = this.all.map((hold) => [
-      hold.cause,
-      hold.member,
-      hold.since,
-      hold.lastAt,
-      hold.lastedMs,
-      hold.isEnded,
-      ...(hold.namespace === null ? [] : [hold.namespace]),
+    const all = this.all.map((trouble) => [
+      trouble.cause,
+      trouble.member,
+      trouble.since,
+      trouble.lastAt,
+      trouble.lastedMs,
+      trouble.isEnded,
+      ...(trouble.namespace === null ? [] : [trouble.namespace]),
     ]);
     return [this.isOn, this.endedAt, all];
   }
@@ -118,13 +118,13 @@ export class Holds extends Recorded {
     this.isOn = fields.boolean();
     this.endedAt = fields.integer();
     this.all = fields.list("holds", (item) =>
-      item.nested("hold", (hold) => ({
-        ...readTrouble(hold),
-        since: hold.integer(),
-        lastAt: hold.integer(),
-        lastedMs: hold.integer(),
-        isEnded: hold.boolean(),
-        namespace: hold.hasMore() ? hold.text() : null,
+      item.nested("hold", (trouble) => ({
+        ...readTrouble(trouble),
+        since: trouble.integer(),
+        lastAt: trouble.integer(),
+        lastedMs: trouble.integer(),
+        isEnded: trouble.boolean(),
+        namespace: trouble.hasMore() ? trouble.text() : null,
       })),
     );
   }

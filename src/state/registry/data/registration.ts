@@ -41,7 +41,7 @@ export class Registration extends Recorded implements Hearing {
    */
   readonly slot: number;
   /** Whether its record can hold `change`: from version 5 of the commands on. */
-  readonly holdsChange: boolean;
+  readonly canStoreChange: boolean;
   dueAt = 0;
   via = 0;
   /** The number of its presence connection; 0 for none. */
@@ -70,11 +70,11 @@ export class Registration extends Recorded implements Hearing {
   lastSilence: Silence | null = null;
   checkHearing: Hearing | null = null;
 
-  constructor(instance: Instance, slot: number, holdsChange: boolean) {
+  constructor(instance: Instance, slot: number, canStoreChange: boolean) {
     super();
     this.instance = instance;
     this.slot = slot;
-    this.holdsChange = holdsChange;
+    this.canStoreChange = canStoreChange;
   }
 
   get incarnation(): number {
@@ -92,7 +92,7 @@ export class Registration extends Recorded implements Hearing {
 
   /** Older releases cannot read the change. `registration` sorts after `meta`, so they ask for an upgrade first. */
   override get recordKey(): string {
-    return `${this.holdsChange ? "registration" : "instance"}/${keyText(this.instance)}`;
+    return `${this.canStoreChange ? "registration" : "instance"}/${keyText(this.instance)}`;
   }
 
   override recordValue(): readonly unknown[] {
@@ -106,14 +106,14 @@ export class Registration extends Recorded implements Hearing {
     return change === null ? all : [...all, change.fieldsInInstance()];
   }
 
-  static read(key: InstanceKey, holdsChange: boolean, fields: FieldReader): Registration {
+  static read(key: InstanceKey, canStoreChange: boolean, fields: FieldReader): Registration {
     const slot = fields.integer();
     const connection = fields.integer();
     const suspicion = fields.nestedOrNull("suspicion", readSuspicion);
     const registration = new Registration(
       fields.nested("instance", (inner) => readInstance(key, inner)),
       slot,
-      holdsChange,
+      canStoreChange,
     );
     registration.connection = connection;
     registration.suspicion = suspicion;
