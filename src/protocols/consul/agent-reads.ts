@@ -26,8 +26,10 @@ import { bestOf, findAtAgent, mustFindAtAgent, withNodeSnapshot } from "./lookup
 
 export function agentServices(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.service);
-  function* list(now: ConsulCall): LongText {
-    const services = (yield* ownServices(now)).values().map((instance) => agentServiceJson(now, instance));
+  function* list(snapshotCall: ConsulCall): LongText {
+    const services = (yield* ownServices(snapshotCall))
+      .values()
+      .map((instance) => agentServiceJson(snapshotCall, instance));
     yield* jsonText(
       new JsonPairs(services.map((one) => (isKept(one) ? ([one.ID, one] as const) : undefined))),
     );
@@ -37,14 +39,14 @@ export function agentServices(call: ConsulCall): Promise<HttpResponse> {
 
 export function agentChecks(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.check);
-  function* list(now: ConsulCall): LongText {
+  function* list(snapshotCall: ConsulCall): LongText {
     // Two services may have a check with the same id.
     const byId = new Map<string, CheckJson>();
     const add = (checks: readonly CheckJson[]): void => {
       for (const check of checks) if (isKept(check)) byId.set(check.CheckID, check);
     };
-    add(checksOfNode(now, now.machine));
-    yield* forEachInSteps(yield* ownServices(now), (instance) => add(checksJson(instance)));
+    add(checksOfNode(snapshotCall, snapshotCall.machine));
+    yield* forEachInSteps(yield* ownServices(snapshotCall), (instance) => add(checksJson(instance)));
     yield* jsonText(new JsonPairs(byId));
   }
   return respondForAll(call, list, call.machine);

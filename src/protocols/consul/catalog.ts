@@ -52,18 +52,18 @@ export async function healthService(call: ConsulCall): Promise<HttpResponse> {
   const isPassingOnly = hasFlag(call, "passing");
   const isListed = (checks: readonly CheckJson[]): boolean =>
     !isPassingOnly || checks.every(({ Status }) => Status === "passing");
-  const describe: Describe = (now, instance, scale) => {
+  const describe: Describe = (snapshotCall, instance, scale) => {
     const { node } = factsOf(instance);
-    const Checks = [...nodeChecksJson(now, node, instance), ...checksJson(instance)];
+    const Checks = [...nodeChecksJson(snapshotCall, node, instance), ...checksJson(instance)];
     if (!isListed(Checks)) return [];
-    return [{ Node: nodeJson(now, node, instance), Service: serviceJson(instance, scale), Checks }];
+    return [{ Node: nodeJson(snapshotCall, node, instance), Service: serviceJson(instance, scale), Checks }];
   };
-  return respondForInstances(call, describe, isKept, (now) =>
-    consulService(now).filter((server) => isListed(server.Checks) && isKept(server)),
+  return respondForInstances(call, describe, isKept, (snapshotCall) =>
+    consulService(snapshotCall).filter((server) => isListed(server.Checks) && isKept(server)),
   );
 }
 
-type Describe = (now: ConsulCall, instance: Instance, scale?: Scale) => readonly object[];
+type Describe = (snapshotCall: ConsulCall, instance: Instance, scale?: Scale) => readonly object[];
 
 /**
  * Responds with the items that `describe` makes of each instance of the service in the path, or with the members. A
@@ -73,18 +73,20 @@ function respondForInstances(
   call: ConsulCall,
   describe: Describe,
   isKept: (item: object) => boolean,
-  describeServers: (now: ConsulCall) => readonly object[] = () => [],
+  describeServers: (snapshotCall: ConsulCall) => readonly object[] = () => [],
 ): Promise<HttpResponse> {
-  function* list(now: ConsulCall): LongText {
-    if (isOfServers(now)) return yield* jsonText(describeServers(now).values());
-    const named = instancesNamed(now.caller.view, now.namespace, serviceIn(now));
-    const split = splitOf(now.caller.view, named);
-    const instances = yield* meantAmong(now, named);
+  function* list(snapshotCall: ConsulCall): LongText {
+    if (isOfServers(snapshotCall)) return yield* jsonText(describeServers(snapshotCall).values());
+    const named = instancesNamed(snapshotCall.caller.view, snapshotCall.namespace, serviceIn(snapshotCall));
+    const split = splitOf(snapshotCall.caller.view, named);
+    const instances = yield* meantAmong(snapshotCall, named);
     if (split.length === 0)
-      return yield* jsonText(itemsOf(instances, (instance) => describe(now, instance).filter(isKept)));
-    const kept = yield* filterInSteps(instances, (instance) => describe(now, instance).some(isKept));
+      return yield* jsonText(
+        itemsOf(instances, (instance) => describe(snapshotCall, instance).filter(isKept)),
+      );
+    const kept = yield* filterInSteps(instances, (instance) => describe(snapshotCall, instance).some(isKept));
     const scale = yield* scaleFor(split, kept.values().map(weightedIfUp));
-    yield* jsonText(itemsOf(kept, (instance) => describe(now, instance, scale)));
+    yield* jsonText(itemsOf(kept, (instance) => describe(snapshotCall, instance, scale)));
   }
   return isOfServers(call)
     ? respondWithServers(call, list, "", serviceIn(call))
@@ -107,10 +109,10 @@ export async function catalogService(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.catalogService);
   return respondForInstances(
     call,
-    (now, instance, scale) => [onNodeJson(now, instance, scale)],
+    (snapshotCall, instance, scale) => [onNodeJson(snapshotCall, instance, scale)],
     isKept,
-    (now) =>
-      consulService(now)
+    (snapshotCall) =>
+      consulService(snapshotCall)
         .map(({ Node, Service }) => catalogJson(Node, Service))
         .filter(isKept),
   );
@@ -136,22 +138,24 @@ export function healthState(call: ConsulCall): Promise<HttpResponse> {
     throw invalidArgument([{ pointer: "state", detail: "must be any, passing, warning or critical" }]);
   const isKept = filterOf(call, shapes.check);
   const { query, caller, namespace } = call;
-  function* list(now: ConsulCall, piece: Piece): LongText {
+  function* list(snapshotCall: ConsulCall, piece: Piece): LongText {
     const services = listedServices(caller.view, namespace);
-    const isMeant = isMeantNode(now);
+    const isMeant = isMeantNode(snapshotCall);
     const kept = (checks: readonly CheckJson[], service?: Instance): CheckJson[] =>
       checks.filter(
         (check) =>
           (state === "any" || check.Status === state) && isMeant(check.Node, service) && isKept(check),
       );
-    const { names, describers } = yield* nodeNames(now, services);
-    const ofNodes = itemsOf(names, (node) => kept(machineChecksJson(now, node), describers.get(node)));
+    const { names, describers } = yield* nodeNames(snapshotCall, services);
+    const ofNodes = itemsOf(names, (node) =>
+      kept(machineChecksJson(snapshotCall, node), describers.get(node)),
+    );
     const checksIn = ({ instances }: ListedService) =>
       itemsOf(instances, (instance) => kept(checksJson(instance), instance));
     if (query.has("near") || query.has("node-meta")) {
       const all = [ofNodes, ...services.map(checksIn)].values().flatMap((checks) => checks);
       const checks = yield* mapInSteps(all, (check) => check);
-      return yield* jsonText((yield* nearFirst(now, checks, ({ Node }) => Node)).values());
+      return yield* jsonText((yield* nearFirst(snapshotCall, checks, ({ Node }) => Node)).values());
     }
     const name = JSON.stringify(["consul checks", namespace, state, query.get("filter"), query.get("peer")]);
     const texts = services.map((one) => piece(name + one.name, one.revision, () => jsonItems(checksIn(one))));
@@ -167,9 +171,9 @@ export function healthState(call: ConsulCall): Promise<HttpResponse> {
 
 export function healthNode(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.check);
-  return respondForNode(call, [], (now, node, services) => {
+  return respondForNode(call, [], (snapshotCall, node, services) => {
     const checks = (instance: Instance | null): CheckJson[] =>
-      (instance === null ? machineChecksJson(now, node) : checksJson(instance)).filter(isKept);
+      (instance === null ? machineChecksJson(snapshotCall, node) : checksJson(instance)).filter(isKept);
     return itemsOf([null, ...services], checks);
   });
 }
@@ -184,11 +188,11 @@ export function services(call: ConsulCall): Promise<HttpResponse> {
     call.region === undefined &&
     !query.has("node-meta") &&
     passes({ ServiceID: "consul", ServiceName: "consul" });
-  return respondForAll(call, function* (now) {
-    const isMeant = isMeantNode(now);
+  return respondForAll(call, function* (snapshotCall) {
+    const isMeant = isMeantNode(snapshotCall);
     const isKept = (instance: Instance): boolean =>
       (!query.has("node-meta") || isMeant(factsOf(instance).node, instance)) &&
-      (!hasFilter || passes(onNodeJson(now, instance)));
+      (!hasFilter || passes(onNodeJson(snapshotCall, instance)));
     const tagsByService = new Map<string, Set<string>>(hasServers ? [["consul", new Set()]] : []);
     yield* forEachInSteps(instancesIn(caller.view, namespace), (instance) => {
       if (!isKept(instance)) return;
@@ -202,12 +206,17 @@ export function services(call: ConsulCall): Promise<HttpResponse> {
 
 export function nodes(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.node);
-  function* list(now: ConsulCall): LongText {
-    const { names: all, describers } = yield* nodeNames(now, listedServices(now.caller.view, now.namespace));
-    const isMeant = isMeantNode(now);
+  function* list(snapshotCall: ConsulCall): LongText {
+    const { names: all, describers } = yield* nodeNames(
+      snapshotCall,
+      listedServices(snapshotCall.caller.view, snapshotCall.namespace),
+    );
+    const isMeant = isMeantNode(snapshotCall);
     const meant = yield* filterInSteps(all, (name) => isMeant(name, describers.get(name)));
-    const names = yield* nearFirst(now, meant, (name) => name);
-    yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name, describers.get(name))].filter(isKept)));
+    const names = yield* nearFirst(snapshotCall, meant, (name) => name);
+    yield* jsonText(
+      itemsOf(names, (name) => [nodeJson(snapshotCall, name, describers.get(name))].filter(isKept)),
+    );
   }
   return respondWithServers(call, list, call.machine);
 }
@@ -230,8 +239,8 @@ function withServices(
   shape: (services: IteratorObject<ReturnType<typeof serviceJson> | undefined>) => object,
 ): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.service);
-  return respondForNode(call, null, (now, node, services, describer) => ({
-    Node: nodeJson(now, node, describer),
+  return respondForNode(call, null, (snapshotCall, node, services, describer) => ({
+    Node: nodeJson(snapshotCall, node, describer),
     Services: shape(itemsOf(services, (instance) => [serviceJson(instance)].filter(isKept))),
   }));
 }
@@ -239,16 +248,23 @@ function withServices(
 function respondForNode(
   call: ConsulCall,
   unknown: object | null,
-  make: (now: ConsulCall, node: string, services: readonly Instance[], describer?: Instance) => object,
+  make: (
+    snapshotCall: ConsulCall,
+    node: string,
+    services: readonly Instance[],
+    describer?: Instance,
+  ) => object,
 ): Promise<HttpResponse> {
   const { node: given = "" } = call.names;
-  function* describe(now: ConsulCall): LongText {
+  function* describe(snapshotCall: ConsulCall): LongText {
     const node =
-      nodeNamed(now, given) ?? now.servers?.find((server) => isSameName(server.node, given))?.node ?? null;
-    const services = node === null ? [] : yield* servicesOn(now, node);
-    if (services.length === 0) now.caller.requireCaughtUp();
-    const describers = yield* describersOf(now, services);
-    yield* jsonText(node === null ? unknown : make(now, node, services, describers.get(node)));
+      nodeNamed(snapshotCall, given) ??
+      snapshotCall.servers?.find((server) => isSameName(server.node, given))?.node ??
+      null;
+    const services = node === null ? [] : yield* servicesOn(snapshotCall, node);
+    if (services.length === 0) snapshotCall.caller.requireCaughtUp();
+    const describers = yield* describersOf(snapshotCall, services);
+    yield* jsonText(node === null ? unknown : make(snapshotCall, node, services, describers.get(node)));
   }
   // A machine without services is a node only for its own clients.
   return respondWithServers(call, describe, isSameName(given, call.machine) ? call.machine : "");
