@@ -27,13 +27,15 @@ const ttlMs = 10_000;
 function save(context: TestContext, language: string): { folder: string; command: string } {
   const section = page.slice(page.indexOf(`\n## ${language}\n`));
   const [, file = "", commands = "", source = ""] =
-    /Save it as `(.+?)`, and run `(.+?) web 127\.0\.0\.1 8080 web`.*?^```\w+\n(.*?)^```$/ms.exec(section) ?? [];
+    /Save it as `(.+?)`, and run `(.+?) web 127\.0\.0\.1 8080 web`.*?^```\w+\n(.*?)^```$/ms.exec(section) ??
+    [];
   needs(context, commands.split(" ")[0]!);
   const folder = mkdtempSync(join(tmpdir(), "rollcall-language-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, file), source);
   const steps = commands.split(" && ");
-  for (const step of steps.slice(0, -1)) execFileSync("bash", ["-c", step], { cwd: folder, stdio: "inherit" });
+  for (const step of steps.slice(0, -1))
+    execFileSync("bash", ["-c", step], { cwd: folder, stdio: "inherit" });
   return { folder, command: steps.at(-1)! };
 }
 
@@ -84,7 +86,9 @@ describe.for(["Python", "Go", "Java"])("the program in %s", (language) => {
     const program = new ShellProcess(
       `env -C ${folder} -u ROLLCALL_TOKEN ROLLCALL_SERVER=${addresses.join(",")} ${command} web 127.0.0.1 8080 web`,
     );
-    await program.printed(/print `(.+?)`/.exec(page)![1]!);
+    const shown = "web: [127.0.0.1:8080]";
+    expect(page).toContain(shown);
+    await program.printed(shown);
   });
 
   test.for(["dead", "frozen"])(
