@@ -16,22 +16,40 @@ const revision = z
   .min(0)
   .describe("The number of the last change to the registry. In an instance, of the last change to it.");
 const ms = z.int().min(0);
-const time = z.iso.datetime().describe("RFC 3339, UTC.");
-const statusName = z.enum(["up", "starting", "draining", "down"]);
-const memberId = z.string();
+const time = z.iso.datetime();
+const statusName = z
+  .enum(["up", "starting", "draining", "down"])
+  .describe("Only an instance that is `up` should get calls.");
+const memberId = z.string().describe("The id of the member.");
+const namespace = z.string().describe("The namespace of the service.");
+const service = z.string().describe("The name of the service.");
+const instanceId = z.string().describe("The id of the instance, unique within its service.");
+const incarnation = z
+  .int()
+  .describe("Identifies this registration. A process that registers the same id later gets a higher one.");
+const changed = z.boolean().describe("False if the instance was like this already.");
+const isProtected = z.boolean().describe("The service has held instances, so some of the list may be dead.");
+const leavingReason = z.enum(["deregistered", "expired"]).describe("Why the instance left.");
+const term = z.int().describe("The Raft term.");
+const next = z.string().optional().describe("The `cursor` of the next page. Absent on the last one.");
 
+const port = z.int().min(0).max(65_535);
 const load = z.number().min(0).max(1).describe("The share of its capacity that the instance uses.");
 const probeKinds = ["http", "tcp", "grpc"] as const;
 
 export const checkState = z
   .strictObject({
     id: z.string().describe("`_service` for the check that the settings of the service give it."),
-    name: z.string().optional(),
-    kind: z.enum([...probeKinds, "ttl", "external"]),
+    name: z.string().optional().describe("A name for people, from a Consul client."),
+    kind: z
+      .enum([...probeKinds, "ttl", "external"])
+      .describe("`ttl` and `external` checks get their results from a client. The members run the others."),
     target: z.string().optional().describe("What the members connect to, without the query."),
-    intervalMs: z.int().optional(),
-    ttlMs: z.int().optional(),
-    status: z.enum(["passing", "warning", "critical"]),
+    intervalMs: z.int().optional().describe("The time between two probes."),
+    ttlMs: z.int().optional().describe("A `ttl` check fails after this time without a report."),
+    status: z
+      .enum(["passing", "warning", "critical"])
+      .describe("A `critical` check takes the instance down."),
     output: z.string().describe("The reason for the status."),
     since: z.iso.datetime().describe("When the check got this status."),
     member: z.string().optional().describe("The member that saw the result. Absent until the first result."),
@@ -45,26 +63,33 @@ export const checkState = z
 
 const shownServiceCheck = z
   .strictObject({
-    kind: z.enum(probeKinds),
-    port: z.int().optional(),
+    kind: z.enum(probeKinds).describe("How the members probe an instance."),
+    port: port.optional().describe("Absent for the port of each instance."),
     path: z.string().optional().describe("Without the query."),
-    headerNames: z.array(z.string()).optional(),
-    grpcService: z.string().optional(),
-    tls: z.boolean(),
-    serverName: z.string().optional(),
-    skipVerify: z.boolean().optional(),
-    intervalMs: z.int(),
-    timeoutMs: z.int(),
-    successesBeforePassing: z.int(),
-    failuresBeforeWarning: z.int(),
-    failuresBeforeCritical: z.int(),
-    deregisterAfterMs: z.int().optional(),
+    headerNames: z
+      .array(z.string())
+      .optional()
+      .describe("The names of the request's headers. Their values are never shown."),
+    grpcService: z.string().optional().describe("The service that a `grpc` check asks about."),
+    tls: z.boolean().describe("Whether the probe uses TLS."),
+    serverName: z.string().optional().describe("The name that the certificate must have."),
+    skipVerify: z.boolean().optional().describe("Whether any certificate is accepted."),
+    intervalMs: z.int().describe("The time between two probes."),
+    timeoutMs: z.int().describe("A probe fails after this time."),
+    successesBeforePassing: z.int().describe("Successes in a row until the check passes."),
+    failuresBeforeWarning: z.int().describe("Failures in a row until the check warns."),
+    failuresBeforeCritical: z.int().describe("Failures in a row until the check is critical."),
+    deregisterAfterMs: z
+      .int()
+      .optional()
+      .describe("An instance is removed when the check has been critical for so long."),
   })
+  .describe("The health check for every instance of the service.")
   .meta({ id: "ShownServiceCheck" });
 
 const overridable = {
-  weight: z.int().optional(),
-  tags: z.array(z.string()).optional(),
+  weight: z.int().optional().describe("The relative share of the calls."),
+  tags: z.array(z.string()).optional().describe("Labels to filter by."),
   status: statusName.optional(),
 };
 
@@ -85,48 +110,55 @@ const held = z
       .optional()
       .describe("Its Consul node or agent is held, and the instance goes down with that."),
   })
+  .describe("Why an overdue instance is still listed, and until when.")
   .meta({ id: "Held" });
 
 export const instance = z
   .strictObject({
-    namespace: z.string(),
-    service: z.string(),
-    id: z.string(),
-    host: z.string(),
-    port: z.int(),
-    scheme: z.string().optional(),
-    version: z.string().optional(),
-    zone: z.string().optional(),
+    namespace,
+    service,
+    id: instanceId,
+    host: z.string().describe("The host name or IP address at which clients reach it."),
+    port: port.describe("The port at which clients reach it."),
+    scheme: z
+      .string()
+      .optional()
+      .describe("The URL scheme with which to call it, such as `https` or `grpc`."),
+    version: z.string().optional().describe("The version of its program."),
+    zone: z.string().optional().describe("Where it runs, such as an availability zone."),
     protocol: z
       .string()
       .optional()
       .describe(
         "How it was registered: `consul`, `etcd`, `zookeeper`, `nacos`, `eureka`, `discovery`, `header`, or `link` for a link's copy. Absent for this API.",
       ),
-    weight: z.int(),
-    tags: z.array(z.string()),
-    metadata: z.record(z.string(), z.string()),
+    weight: z.int().describe("Its relative share of the calls."),
+    tags: z.array(z.string()).describe("Labels to filter by."),
+    metadata: z.record(z.string(), z.string()).describe("The client's own keys and values."),
     status: statusName,
     statusReason: z
       .string()
       .optional()
       .describe("Why the status is not the declared one: a drain, a health check, or the instance's node."),
-    ttlMs: ms,
-    heartbeats: z.literal(false).optional().describe("The instance has no lease, so `ttlMs` has no meaning."),
-    checks: z.array(checkState).optional(),
-    incarnation: z
-      .int()
-      .describe(
-        "Identifies this registration. A process that registers the same id later gets a higher one.",
-      ),
+    ttlMs: ms.describe("It expires after this time without a renewal."),
+    heartbeats: z
+      .literal(false)
+      .optional()
+      .describe("`false`: the instance has no lease, so `ttlMs` has no meaning. Absent otherwise."),
+    checks: z.array(checkState).optional().describe("Its health checks, with their results."),
+    incarnation,
     revision,
-    registeredAt: time,
+    registeredAt: time.describe("When it registered."),
     suspect: z.literal(true).optional().describe("The instance is held, or its presence connection broke."),
     held: held
       .optional()
       .describe("The instance is overdue, and stays listed because it may still be alive."),
     override: z
-      .strictObject({ ...overridable, reason: z.string(), endsInMs: ms.optional() })
+      .strictObject({
+        ...overridable,
+        reason: z.string().describe("Why the operator set it."),
+        endsInMs: ms.optional().describe("Time until it ends. Absent if it stays until it is removed."),
+      })
       .optional()
       .describe("The operator's override, which wins over the client's values."),
     declared: z
@@ -138,20 +170,33 @@ export const instance = z
       .describe("Time until the lease ends, as the responding member sees it. Not in lists."),
     load: load.optional(),
   })
+  .describe("One registered server of a service.")
   .meta({ id: "Instance" });
 
+const expiresInMs = ms.describe("The lease lasts at least this long.");
 const renewAfterMs = ms.describe(
   "Send the next renewal after this time: about a third of the TTL, later when the member is busy.",
 );
 
 export const registered = z
-  .strictObject({ instance, revision, created: z.boolean(), changed: z.boolean(), renewAfterMs })
+  .strictObject({
+    instance,
+    revision,
+    created: z.boolean().describe("Whether the id was free."),
+    changed,
+    renewAfterMs,
+  })
   .meta({ id: "Registered" });
 export const renewed = z
-  .strictObject({ ttlMs: ms, expiresInMs: ms, renewAfterMs, incarnation: z.int() })
+  .strictObject({
+    ttlMs: ms.describe("The full length of the lease."),
+    expiresInMs,
+    renewAfterMs,
+    incarnation,
+  })
   .meta({ id: "Renewed" });
 export const changedInstance = z
-  .strictObject({ instance, revision, changed: z.boolean() })
+  .strictObject({ instance, revision, changed })
   .meta({ id: "ChangedInstance" });
 export const singleInstance = z.strictObject({ instance, revision }).meta({ id: "SingleInstance" });
 export const deregistered = z.strictObject({ revision }).meta({ id: "Deregistered" });
@@ -170,10 +215,10 @@ export const polling = z
     consumers: z
       .array(
         z.strictObject({
-          protocol: z.string(),
-          address: z.string(),
-          token: z.string().nullable(),
-          lastSeenAt: time,
+          protocol: z.string().describe("`native`, or the name of a gateway."),
+          address: z.string().describe("The IP address that the members see."),
+          token: z.string().nullable().describe("The name of its token. Null if it needs none."),
+          lastSeenAt: time.describe("Its last read of the service."),
         }),
       )
       .describe(
@@ -201,35 +246,53 @@ export const drained = z
   })
   .meta({ id: "Drained" });
 
+const errorFields = {
+  title: z.string().describe("The code in words."),
+  status: z.int().describe("The HTTP status."),
+  code: z.enum(errorCodes).describe("The kind of error. Programs should look at this field."),
+  retryable: z.boolean().describe("Whether the same request may succeed later, or at another member."),
+};
+
 export const problem = z
   .strictObject({
     type: z.string().describe("The path of a page about this code, at any member."),
-    title: z.string(),
-    status: z.int(),
-    code: z.enum(errorCodes),
-    detail: z.string(),
-    retryable: z.boolean(),
-    outcome: z.enum(["none", "not_applied", "unknown"]),
-    requestId: z.string(),
+    ...errorFields,
+    detail: z.string().describe("What went wrong, for people."),
+    outcome: z
+      .enum(["none", "not_applied", "unknown"])
+      .describe("Whether a write took effect: `not_applied` or `unknown`. `none` for a read."),
+    requestId: z.string().describe("The id of the request in the member's log."),
     errors: z
-      .array(z.strictObject({ pointer: z.string(), detail: z.string() }))
+      .array(
+        z.strictObject({
+          pointer: z.string().describe("A JSON pointer into the body, or the name of a parameter or header."),
+          detail: z.string().describe("The rule that the value breaks."),
+        }),
+      )
       .optional()
-      .describe(
-        "Everything that is wrong. `pointer` is a JSON pointer into the body, or the name of a parameter or header.",
-      ),
-    currentRevision: z.int().optional(),
-    retryAfterMs: ms.optional(),
+      .describe("Everything that is wrong with the request."),
+    currentRevision: z.int().optional().describe("With `precondition_failed`: the present revision."),
+    retryAfterMs: ms.optional().describe("Wait this long before you retry."),
   })
   .meta({ id: "Problem" });
 
 export const renewalResults = z
   .strictObject({
-    results: z.array(
-      z.discriminatedUnion("ok", [
-        z.strictObject({ ok: z.literal(true), expiresInMs: ms, incarnation: z.int() }),
-        z.strictObject({ ok: z.literal(false), ...problem.pick({ code: true, detail: true }).shape }),
-      ]),
-    ),
+    results: z
+      .array(
+        z.discriminatedUnion("ok", [
+          z.strictObject({
+            ok: z.literal(true).describe("`true`: the lease is renewed."),
+            expiresInMs,
+            incarnation,
+          }),
+          z.strictObject({
+            ok: z.literal(false).describe("`false`: the lease is not renewed."),
+            ...problem.pick({ code: true, detail: true }).shape,
+          }),
+        ]),
+      )
+      .describe("In the order of the request."),
     renewAfterMs,
   })
   .meta({ id: "RenewalResults" });
@@ -237,18 +300,20 @@ export const renewalResults = z
 const itemStatus = { status: z.int().describe("The status that a separate request would have had.") };
 export const batchResults = z
   .strictObject({
-    results: z.array(
-      z.union([
-        registered.extend(itemStatus).meta({ id: "BatchRegistered" }),
-        renewed.extend(itemStatus).meta({ id: "BatchRenewed" }),
-        changedInstance.extend(itemStatus).meta({ id: "BatchChanged" }),
-        deregistered.extend(itemStatus).meta({ id: "BatchDeregistered" }),
-        problem
-          .omit({ requestId: true, errors: true, retryAfterMs: true })
-          .extend(itemStatus)
-          .meta({ id: "BatchFailed" }),
-      ]),
-    ),
+    results: z
+      .array(
+        z.union([
+          registered.extend(itemStatus).meta({ id: "BatchRegistered" }),
+          renewed.extend(itemStatus).meta({ id: "BatchRenewed" }),
+          changedInstance.extend(itemStatus).meta({ id: "BatchChanged" }),
+          deregistered.extend(itemStatus).meta({ id: "BatchDeregistered" }),
+          problem
+            .omit({ requestId: true, errors: true, retryAfterMs: true })
+            .extend(itemStatus)
+            .meta({ id: "BatchFailed" }),
+        ]),
+      )
+      .describe("In the order of the request."),
     revision,
   })
   .meta({ id: "BatchResults" });
@@ -259,23 +324,22 @@ const trafficSplit = z
 
 export const discovered = z
   .strictObject({
-    namespace: z.string(),
-    service: z.string(),
+    namespace,
+    service,
     revision: z.int().describe("The revision of the service's last change."),
-    protected: z.boolean().describe("The service has held instances, so some of the list may be dead."),
+    protected: isProtected,
     trafficSplit: trafficSplit.optional(),
-    instances: z.array(instance),
+    instances: z.array(instance).describe("The instances that match the filters."),
   })
   .meta({ id: "Discovered" });
 
-const next = z.string().optional().describe("The `cursor` of the next page. Absent on the last one.");
 const counts = z.strictObject({
-  total: z.int(),
-  up: z.int(),
-  starting: z.int(),
-  draining: z.int(),
-  down: z.int(),
-  suspect: z.int(),
+  total: z.int().describe("All instances."),
+  up: z.int().describe("Instances with the status `up`."),
+  starting: z.int().describe("Instances with the status `starting`."),
+  draining: z.int().describe("Instances with the status `draining`."),
+  down: z.int().describe("Instances with the status `down`."),
+  suspect: z.int().describe("Suspect instances, whatever their status."),
   outOfService: z
     .int()
     .optional()
@@ -285,72 +349,78 @@ const counts = z.strictObject({
 export const services = z
   .strictObject({
     revision,
-    services: z.array(
-      z.strictObject({
-        namespace: z.string(),
-        name: z.string(),
-        revision: z.int(),
-        instances: counts,
-        protected: z.boolean(),
-        held: z
-          .strictObject({
-            instances: z.int(),
-            causes: z.array(heldCause),
-            lastHeardAt: time.describe("The last sign of life of any of them."),
-            leavesAt: time.describe("When the last of them leaves."),
-          })
-          .optional()
-          .describe("Only for a service with held instances."),
-        lastInstance: z
-          .strictObject({
-            id: z.string(),
-            reason: z.enum(["deregistered", "expired"]),
-            at: time,
-            disconnected: z
-              .literal(true)
-              .optional()
-              .describe("Its client did not deregister it: a member did, because its connection ended."),
-          })
-          .optional()
-          .describe("Only for a service without instances: the instance that left last."),
-      }),
-    ),
+    services: z
+      .array(
+        z.strictObject({
+          namespace,
+          name: service,
+          revision: z.int().describe("The revision of the service's last change."),
+          instances: counts.describe("The number of its instances, by status."),
+          protected: isProtected,
+          held: z
+            .strictObject({
+              instances: z.int().describe("How many are held."),
+              causes: z.array(heldCause).describe("Why they are held."),
+              lastHeardAt: time.describe("The last sign of life of any of them."),
+              leavesAt: time.describe("When the last of them leaves."),
+            })
+            .optional()
+            .describe("Only for a service with held instances."),
+          lastInstance: z
+            .strictObject({
+              id: instanceId,
+              reason: leavingReason,
+              at: time.describe("When it left."),
+              disconnected: z
+                .literal(true)
+                .optional()
+                .describe("Its client did not deregister it: a member did, because its connection ended."),
+            })
+            .optional()
+            .describe("Only for a service without instances: the instance that left last."),
+        }),
+      )
+      .describe("Sorted by name."),
     next,
   })
   .meta({ id: "Services" });
 
 export const namespaces = z
   .strictObject({
-    namespaces: z.array(
-      z.strictObject({
-        name: z.string(),
-        services: z.int(),
-        instances: z.int(),
-        unhealthy: z.int().optional().describe("With `health`: how many of its services have a problem."),
-      }),
-    ),
+    namespaces: z
+      .array(
+        z.strictObject({
+          name: z.string().describe("The name of the namespace."),
+          services: z.int().describe("The number of its services."),
+          instances: z.int().describe("The number of its instances."),
+          unhealthy: z.int().optional().describe("With `health`: how many of its services have a problem."),
+        }),
+      )
+      .describe("Sorted by name."),
     next,
   })
   .meta({ id: "Namespaces" });
 
 const historyEvent = z.strictObject({
-  revision: z.int(),
-  at: time,
-  type: z.string(),
-  id: z.string().optional(),
-  incarnation: z.int().optional(),
-  reason: z.string().optional(),
+  revision: z.int().describe("The revision of the change."),
+  at: time.describe("When it happened."),
+  type: z.string().describe("What happened, such as `registered`, `status` or `expired`."),
+  id: instanceId.optional(),
+  incarnation: incarnation.optional(),
+  reason: z.string().optional().describe("Why it happened."),
   by: z
     .string()
     .optional()
     .describe("The name of the token. For a login: `PERSON as TOKEN`, with the person's name and id."),
-  member: memberId.optional(),
+  member: memberId.optional().describe("The member that made the change."),
   lastRenewal: time.optional().describe("For an expired or suspect instance: when it was last heard."),
 });
 
-export const history = z.strictObject({ events: z.array(historyEvent), next }).meta({ id: "History" });
+export const history = z
+  .strictObject({ events: z.array(historyEvent).describe("The newest first."), next })
+  .meta({ id: "History" });
 export const recentEvents = z
-  .strictObject({ events: z.array(historyEvent.extend({ service: z.string() })), next })
+  .strictObject({ events: z.array(historyEvent.extend({ service })).describe("The newest first."), next })
   .meta({ id: "RecentEvents" });
 
 export const leases = z
@@ -362,6 +432,7 @@ const person = z
     id: z.string().describe("`ISSUER:SUBJECT`. Only this identifies the person."),
     name: z.string().describe("For display, such as an email address. Without one it is the id."),
   })
+  .describe("The person who logged in.")
   .meta({ id: "Person" });
 
 export const caller = z
@@ -370,7 +441,7 @@ export const caller = z
       .string()
       .nullable()
       .describe("The name of the token, or `@anonymous`. Null if the member asks for no tokens."),
-    rights: z.array(z.enum(accessRights)),
+    rights: z.array(z.enum(accessRights)).describe("The rights that the token has on any resource."),
     namespace: z.string().nullable().describe("The only namespace that the token covers; null for all."),
     servicePrefix: z
       .string()
@@ -379,7 +450,10 @@ export const caller = z
     grants: z
       .partialRecord(z.enum(accessRights), z.array(z.string()))
       .describe("For each right, the resources that it covers: `[NAMESPACE/]KIND[:PREFIX]`."),
-    login: z.strictObject({ person, expiresAt: time }).optional().describe("Set if the secret is a login."),
+    login: z
+      .strictObject({ person, expiresAt: time.describe("When the login ends.") })
+      .optional()
+      .describe("Set if the secret is a login."),
   })
   .meta({ id: "Caller" });
 
@@ -389,14 +463,14 @@ const slowest = z
   .describe("The 99th percentile, in milliseconds. Null if there was none.");
 export const activity = z
   .strictObject({
-    stepMs: ms,
+    stepMs: ms.describe("The length of a step."),
     steps: z
       .array(
         z.strictObject({
-          registrations: z.int(),
-          renewals: z.int(),
-          expiries: z.int(),
-          requests: z.int(),
+          registrations: z.int().describe("Registrations in this step."),
+          renewals: z.int().describe("Renewals in this step."),
+          expiries: z.int().describe("Instances that expired in this step."),
+          requests: z.int().describe("Requests in this step."),
           requestMs: slowest,
           commitMs: slowest,
         }),
@@ -405,9 +479,9 @@ export const activity = z
     elections: z
       .array(
         z.strictObject({
-          at: time,
-          term: z.int(),
-          leader: memberId,
+          at: time.describe("When this member learned of the leader."),
+          term,
+          leader: memberId.describe("The id of the new leader."),
           reason: z
             .string()
             .nullable()
@@ -420,35 +494,39 @@ export const activity = z
 
 export const explanation = z
   .strictObject({
-    instances: z.array(
-      z.strictObject({
-        id: z.string(),
-        returned: z.boolean(),
-        reasons: z.array(z.string()),
-        held: held.optional(),
-      }),
-    ),
+    instances: z
+      .array(
+        z.strictObject({
+          id: instanceId,
+          returned: z.boolean().describe("Whether discovery with these filters returns it."),
+          reasons: z.array(z.string()).describe("Why, in words."),
+          held: held.optional(),
+        }),
+      )
+      .describe("The instances of the service, also those that do not match."),
   })
   .meta({ id: "Explanation" });
 
 export const serviceSettings = z
   .strictObject({
-    settings: z.strictObject({
-      protectionMinInstances: z
-        .int()
-        .describe("Protection applies to services with at least this many instances."),
-      protectionMaxExpiredPercent: z
-        .int()
-        .describe(
-          "At most this share of a service may expire within a window. 100 turns protection off, and the service is then held only for the cluster's own trouble.",
+    settings: z
+      .strictObject({
+        protectionMinInstances: z
+          .int()
+          .describe("Protection applies to services with at least this many instances."),
+        protectionMaxExpiredPercent: z
+          .int()
+          .describe(
+            "At most this share of a service may expire within a window. 100 turns protection off, and the service is then held only for the cluster's own trouble.",
+          ),
+        protectionWindowMs: ms.describe("The window in which protection counts expiries."),
+        protectionHoldMs: ms.describe(
+          "How long protection keeps an overdue instance. With the default, it leaves after a minute or its TTL once any instance of the service is heard. Any other value applies exactly. A hold of the namespace lasts no longer than this.",
         ),
-      protectionWindowMs: ms,
-      protectionHoldMs: ms.describe(
-        "How long protection keeps an overdue instance. With the default, it leaves after a minute or its TTL once any instance of the service is heard. Any other value applies exactly. A hold of the namespace lasts no longer than this.",
-      ),
-      trafficSplit,
-      check: shownServiceCheck.optional(),
-    }),
+        trafficSplit,
+        check: shownServiceCheck.optional(),
+      })
+      .describe("The settings of the service, with defaults filled in."),
     revision,
   })
   .meta({ id: "Settings" });
@@ -458,26 +536,36 @@ export const holds = z
     mode: z
       .enum(["on", "off", "unavailable"])
       .describe("`off`: by an operator. `unavailable`: until every member runs a release with holds."),
-    holds: z.array(
-      z.strictObject({
-        cause: z.enum(holdCauses),
-        member: memberId
-          .nullable()
-          .describe("For the cause `member`: the member that could not take renewals."),
-        instances: z
-          .int()
-          .describe("The overdue instances that it keeps. 0 if it keeps only leases of keys."),
-        ageMs: ms.describe("Time since the trouble was first seen."),
-        endsInMs: ms.describe("Time until it keeps none of them, if the trouble is over."),
-        endsInMsMax: ms.describe("Time until it ends, even if the trouble lasts."),
-        namespaces: z
-          .array(z.strictObject({ name: z.string(), instances: z.int(), ageMs: ms, endsInMs: ms }))
-          .optional()
-          .describe(
-            "The same for each namespace that the token may see. Absent while members of 1.1.0 remain: the hold then covers all namespaces.",
-          ),
-      }),
-    ),
+    holds: z
+      .array(
+        z.strictObject({
+          cause: z.enum(holdCauses).describe("Why expiry is held."),
+          member: z
+            .string()
+            .nullable()
+            .describe("For the cause `member`: the member that could not take renewals."),
+          instances: z
+            .int()
+            .describe("The overdue instances that it keeps. 0 if it keeps only leases of keys."),
+          ageMs: ms.describe("Time since the trouble was first seen."),
+          endsInMs: ms.describe("Time until it keeps none of them, if the trouble is over."),
+          endsInMsMax: ms.describe("Time until it ends, even if the trouble lasts."),
+          namespaces: z
+            .array(
+              z.strictObject({
+                name: z.string().describe("The name of the namespace."),
+                instances: z.int().describe("The overdue instances that the hold keeps there."),
+                ageMs: ms.describe("Time since the hold began there."),
+                endsInMs: ms.describe("Time until the hold keeps none of them."),
+              }),
+            )
+            .optional()
+            .describe(
+              "The same for each namespace that the token may see. Absent while members of 1.1.0 remain: the hold then covers all namespaces.",
+            ),
+        }),
+      )
+      .describe("The present holds."),
   })
   .meta({ id: "Holds" });
 
@@ -489,7 +577,10 @@ export const released = z
   .meta({ id: "Released" });
 
 const busiest = z
-  .strictObject({ name: z.string(), percent: z.int().describe("Its share of all requests.") })
+  .strictObject({
+    name: z.string().describe("The name of the token, or the IP address."),
+    percent: z.int().describe("Its share of all requests."),
+  })
   .nullable();
 export const recentRequests = z
   .strictObject({
@@ -503,54 +594,65 @@ export const recentRequests = z
   })
   .meta({ id: "RecentRequests" });
 
+const leaderId = z.string().nullable().describe("The id of the leader. Null if this member knows none.");
+const appliedIndex = z.int().describe("The last log entry that this member has applied.");
+
 export const cluster = z
   .strictObject({
-    clusterId: z.string(),
-    member: memberId,
-    leader: memberId.nullable(),
-    term: z.int(),
-    commitIndex: z.int(),
-    appliedIndex: z.int(),
+    clusterId: z.string().describe("The id of the cluster. A restore makes a new one."),
+    member: memberId.describe("The id of the responding member."),
+    leader: leaderId,
+    term,
+    commitIndex: z.int().describe("The last log entry that this member knows to be committed."),
+    appliedIndex,
     revision,
-    quorum: z.int(),
-    failuresTolerated: z.int(),
-    members: z.array(
-      z.strictObject({
-        id: memberId,
-        role: z.enum(["leader", "follower", "learner", "recovering"]),
-        voter: z.boolean(),
-        clientUrl: z.string(),
-        peerUrl: z.string(),
-        reachable: z
-          .boolean()
-          .describe("Whether the leader reaches it. Always true for the responding member."),
-        lastContactMs: z.int().nullable(),
-        matchIndex: z.int().nullable(),
-        appliedIndex: z.int().nullable(),
-        version: z.string().nullable(),
-        diskWriteMs: z
-          .number()
-          .nullable()
-          .describe("How long its disk takes for a write, as it reports itself. Null while unknown."),
-        eventLoopLagMs: z
-          .number()
-          .nullable()
-          .describe("Its event-loop lag, as it reports itself. Null while unknown."),
-        peerTls: z
-          .strictObject({
-            mode: z.enum(["plain", "both", "tls"]).describe("What its peer port accepts."),
-            reached: z.array(z.string()).describe("The members that it reaches with TLS."),
-          })
-          .nullable()
-          .describe("How it talks to the other members, as it reports itself. Null while unknown."),
-      }),
-    ),
+    quorum: z.int().describe("How many voters form a majority."),
+    failuresTolerated: z.int().describe("How many more voters may fail before the quorum is lost."),
+    members: z
+      .array(
+        z.strictObject({
+          id: memberId,
+          role: z.enum(["leader", "follower", "learner", "recovering"]).describe("Its present role in Raft."),
+          voter: z.boolean().describe("Whether it counts for the quorum."),
+          clientUrl: z.string().describe("Where clients reach it."),
+          peerUrl: z.string().describe("Where the other members reach it."),
+          reachable: z
+            .boolean()
+            .describe("Whether the leader reaches it. Always true for the responding member."),
+          lastContactMs: z.int().nullable().describe("Time since it was last heard. Null while unknown."),
+          matchIndex: z
+            .int()
+            .nullable()
+            .describe("The last log entry that it is known to have. Null while unknown."),
+          appliedIndex: z
+            .int()
+            .nullable()
+            .describe("The last log entry that it has applied. Null while unknown."),
+          version: z.string().nullable().describe("Its release of Rollcall. Null while unknown."),
+          diskWriteMs: z
+            .number()
+            .nullable()
+            .describe("How long its disk takes for a write, as it reports itself. Null while unknown."),
+          eventLoopLagMs: z
+            .number()
+            .nullable()
+            .describe("Its event-loop lag, as it reports itself. Null while unknown."),
+          peerTls: z
+            .strictObject({
+              mode: z.enum(["plain", "both", "tls"]).describe("What its peer port accepts."),
+              reached: z.array(z.string()).describe("The members that it reaches with TLS."),
+            })
+            .nullable()
+            .describe("How it talks to the other members, as it reports itself. Null while unknown."),
+        }),
+      )
+      .describe("All members, also learners."),
     checks: z
       .array(
         z.strictObject({
-          name: z.string(),
-          ok: z.boolean(),
-          detail: z.string(),
+          name: z.string().describe("What is checked."),
+          ok: z.boolean().describe("Whether the check passes."),
+          detail: z.string().describe("What is wrong, and what to do."),
           code: (z.string() as z.ZodType<Code>)
             .optional()
             .describe("What is wrong, as in `rollcall doctor -o json`."),
@@ -571,46 +673,74 @@ export const cluster = z
   })
   .meta({ id: "Cluster" });
 
-export const leader = z.strictObject({ leader: memberId.nullable(), term: z.int() }).meta({ id: "Leader" });
-export const compacted = z.strictObject({ index: z.int() }).meta({ id: "Compacted" });
+export const leader = z.strictObject({ leader: leaderId, term }).meta({ id: "Leader" });
+export const compacted = z
+  .strictObject({ index: z.int().describe("The last log entry that the snapshot covers.") })
+  .meta({ id: "Compacted" });
 export const stateHash = z
-  .strictObject({ member: memberId, appliedIndex: z.int(), revision, hash: z.string() })
+  .strictObject({
+    member: memberId,
+    appliedIndex,
+    revision,
+    hash: z.string().describe("The same at all members with the same `appliedIndex`."),
+  })
   .meta({ id: "StateHash" });
 
+/** The field that tells the alternatives of a union apart. */
+function typeField<const Type extends string>(type: Type, meaning: string): z.ZodLiteral<Type> {
+  return z.literal(type).describe(`\`${type}\`: ${meaning}`);
+}
+
 const watchEventKinds = [
-  z.strictObject({
-    type: z.literal("snapshot"),
-    revision,
-    services: z.record(z.string(), z.array(instance)),
-    trafficSplits: z.record(z.string(), trafficSplit).optional().describe("By service."),
-  }),
-  z.strictObject({ type: z.literal("put"), revision, instance }),
-  z.strictObject({
-    type: z.literal("delete"),
-    revision,
-    namespace: z.string(),
-    service: z.string(),
-    id: z.string(),
-    reason: z.enum(["deregistered", "expired"]),
-  }),
-  z.strictObject({
-    type: z.literal("service"),
-    revision,
-    namespace: z.string(),
-    service: z.string(),
-    protected: z.boolean(),
-    trafficSplit: trafficSplit.optional(),
-  }),
-  z.strictObject({
-    type: z.literal("sync"),
-    revision,
-    staleMs: ms.describe("The longest time that this member may be behind the cluster."),
-    loads: z
-      .record(z.string(), z.record(z.string(), load))
-      .optional()
-      .describe("By service and id: the load that each instance reported with its last renewal."),
-  }),
-  z.strictObject({ type: z.literal("goaway"), revision, reconnectInMs: ms }),
+  z
+    .strictObject({
+      type: typeField("snapshot", "replaces all that the client knows of the watched services."),
+      revision,
+      services: z.record(z.string(), z.array(instance)).describe("The instances, by service."),
+      trafficSplits: z.record(z.string(), trafficSplit).optional().describe("By service."),
+    })
+    .meta({ id: "SnapshotEvent" }),
+  z
+    .strictObject({ type: typeField("put", "an instance is new or changed."), revision, instance })
+    .meta({ id: "PutEvent" }),
+  z
+    .strictObject({
+      type: typeField("delete", "an instance is gone."),
+      revision,
+      namespace,
+      service,
+      id: instanceId,
+      reason: leavingReason,
+    })
+    .meta({ id: "DeleteEvent" }),
+  z
+    .strictObject({
+      type: typeField("service", "the protection or the settings of a service have changed."),
+      revision,
+      namespace,
+      service,
+      protected: isProtected,
+      trafficSplit: trafficSplit.optional(),
+    })
+    .meta({ id: "ServiceEvent" }),
+  z
+    .strictObject({
+      type: typeField("sync", "the client has every change up to this revision."),
+      revision,
+      staleMs: ms.describe("The longest time that this member may be behind the cluster."),
+      loads: z
+        .record(z.string(), z.record(z.string(), load))
+        .optional()
+        .describe("By service and id: the load that each instance reported with its last renewal."),
+    })
+    .meta({ id: "SyncEvent" }),
+  z
+    .strictObject({
+      type: typeField("goaway", "connect to another member."),
+      revision,
+      reconnectInMs: ms.describe("Wait this long before you connect."),
+    })
+    .meta({ id: "GoawayEvent" }),
 ] as const;
 
 export const watchEvent = z.discriminatedUnion("type", watchEventKinds).meta({ id: "WatchEvent" });
@@ -618,35 +748,35 @@ export const watchEvent = z.discriminatedUnion("type", watchEventKinds).meta({ i
 export const presenceLine = z
   .discriminatedUnion("type", [
     z.strictObject({
-      type: z.literal("attached"),
-      connection: z.int(),
+      type: typeField("attached", "the first line of the response."),
+      connection: z.int().describe("The number of this connection."),
       attached: z
         .array(z.boolean())
         .describe("In the order of the request. False: no instance is registered with that incarnation."),
     }),
-    z
-      .strictObject({ type: z.literal("alive") })
-      .describe("The reply to each line from the client. With `renewedBy: client` it comes every 15 s."),
     z.strictObject({
-      type: z.literal("lost"),
-      namespace: z.string(),
-      service: z.string(),
-      id: z.string(),
-      code: z.enum(["not_registered", "superseded"]),
+      type: typeField(
+        "alive",
+        "the reply to each line from the client. With `renewedBy: client` it comes every 15 s.",
+      ),
     }),
-    z
-      .strictObject({ type: z.literal("goaway") })
-      .describe("This member is stopping. Connect to another one."),
+    z.strictObject({
+      type: typeField("lost", "a registration is over."),
+      namespace,
+      service,
+      id: instanceId,
+      code: z
+        .enum(["not_registered", "superseded"])
+        .describe("`not_registered`: register again. `superseded`: another process has the id, so stop."),
+    }),
+    z.strictObject({ type: typeField("goaway", "connect to another member.") }),
   ])
   .meta({ id: "PresenceLine" });
 
 export const errorPage = z
   .strictObject({
-    code: z.enum(errorCodes),
-    title: z.string(),
-    status: z.int(),
-    retryable: z.boolean(),
-    meaning: z.string(),
+    ...errorFields,
+    meaning: z.string().describe("What the error means, and what to do."),
   })
   .meta({ id: "ErrorPage" });
 
@@ -670,42 +800,44 @@ const openAccess = z.strictObject({
 
 export const clientList = z
   .strictObject({
-    clients: z.array(
-      z.strictObject({
-        protocol: z.string().describe("`native`, or the name of a gateway."),
-        address: z
-          .string()
-          .describe(
-            "The IP address that the members see. Programs that share it and a token are one client.",
-          ),
-        token: z
-          .string()
-          .nullable()
-          .describe("The name of its token. `@anonymous` without one, and null if it needs none."),
-        tls: z.boolean().optional().describe("Whether it uses TLS. Absent for a protocol without TLS."),
-        members: z.array(z.string()).describe("The members that it has used."),
-        lastSeenAt: z.iso
-          .datetime()
-          .describe("Its last request; for a consumer, its last read of the service."),
-        subscribed: z
-          .boolean()
-          .describe(
-            "Whether it has a watch, a long poll or a session open; for a consumer, a watch of this service.",
-          ),
-        reads: z
-          .enum(["service", "list"])
-          .optional()
-          .describe(
-            "For a consumer. `list`: it has only fetched many services at once, so it may not call this one.",
-          ),
-        followsSplit: z
-          .enum(["always", "ifNodeClient", "ifWeighted", "never"])
-          .optional()
-          .describe(
-            "For a consumer: whether it follows a traffic split, as far as its protocol tells. `ifWeighted`: if it balances by the listed weights.",
-          ),
-      }),
-    ),
+    clients: z
+      .array(
+        z.strictObject({
+          protocol: z.string().describe("`native`, or the name of a gateway."),
+          address: z
+            .string()
+            .describe(
+              "The IP address that the members see. Programs that share it and a token are one client.",
+            ),
+          token: z
+            .string()
+            .nullable()
+            .describe("The name of its token. `@anonymous` without one, and null if it needs none."),
+          tls: z.boolean().optional().describe("Whether it uses TLS. Absent for a protocol without TLS."),
+          members: z.array(z.string()).describe("The members that it has used."),
+          lastSeenAt: z.iso
+            .datetime()
+            .describe("Its last request; for a consumer, its last read of the service."),
+          subscribed: z
+            .boolean()
+            .describe(
+              "Whether it has a watch, a long poll or a session open; for a consumer, a watch of this service.",
+            ),
+          reads: z
+            .enum(["service", "list"])
+            .optional()
+            .describe(
+              "For a consumer. `list`: it has only fetched many services at once, so it may not call this one.",
+            ),
+          followsSplit: z
+            .enum(["always", "ifNodeClient", "ifWeighted", "never"])
+            .optional()
+            .describe(
+              "For a consumer: whether it follows a traffic split, as far as its protocol tells. `ifWeighted`: if it balances by the listed weights.",
+            ),
+        }),
+      )
+      .describe("The clients that the members remember."),
     total: z.int().describe("How many there are without the limit."),
     silentMembers: z
       .array(z.string())
@@ -719,14 +851,16 @@ export const clientList = z
       .describe("The clients without TLS at ports that take both, while there is such a port."),
     endingCredentials: z
       .strictObject({
-        inUse: z.array(
-          z.strictObject({
-            token: z.string().describe("The name of the token."),
-            reason: z.enum(endingReasons),
-            endsAt: z.iso.datetime().nullable().describe("Null if it works until an operator removes it."),
-            addresses: z.array(z.string()).describe("The clients that use it."),
-          }),
-        ),
+        inUse: z
+          .array(
+            z.strictObject({
+              token: z.string().describe("The name of the token."),
+              reason: z.enum(endingReasons).describe("Why it is about to end."),
+              endsAt: z.iso.datetime().nullable().describe("Null if it works until an operator removes it."),
+              addresses: z.array(z.string()).describe("The clients that use it."),
+            }),
+          )
+          .describe("Those that clients still use."),
         completeInMs: z
           .int()
           .nullable()
@@ -744,10 +878,10 @@ export const clientList = z
 export const auditEntry = z
   .strictObject({
     sequence: z.int().describe("Rises with each entry, and with each repeat."),
-    at: z.iso.datetime(),
-    action: z.enum(auditActions),
+    at: z.iso.datetime().describe("When it was done."),
+    action: z.enum(auditActions).describe("What was done."),
     subject: z.string().describe("What was changed. For many keys at once: how their names begin, and `*`."),
-    detail: z.string(),
+    detail: z.string().describe("More about the change, in words."),
     by: z.string().nullable().describe("The name of the token; null without one."),
     person: person.optional().describe("Set if a login did it."),
     protocol: z
@@ -760,23 +894,41 @@ export const auditEntry = z
   })
   .meta({ id: "AuditEntry" });
 
-export const auditPage = z.strictObject({ entries: z.array(auditEntry), next: z.string().optional() });
+export const auditPage = z.strictObject({ entries: z.array(auditEntry).describe("The newest first."), next });
 
 export const quota = z
   .strictObject({
-    scope: z.enum(["namespace", "token"]),
-    name: z.string(),
-    instances: z.int().nullable(),
-    bytes: z.int().nullable(),
-    used: z.strictObject({ instances: z.int(), bytes: z.int() }),
+    scope: z.enum(["namespace", "token"]).describe("Whether it limits a namespace or a token."),
+    name: z.string().describe("The name of the namespace or the token."),
+    instances: z.int().nullable().describe("The most instances. Null for no limit."),
+    bytes: z
+      .int()
+      .nullable()
+      .describe("The most bytes of instances, keys and configurations together. Null for no limit."),
+    used: z
+      .strictObject({
+        instances: z.int().describe("The number of instances."),
+        bytes: z.int().describe("The bytes of instances, keys and configurations together."),
+      })
+      .describe("What is stored now."),
   })
   .meta({ id: "Quota" });
-export const quotas = z.strictObject({ quotas: z.array(quota) });
+export const quotas = z.strictObject({ quotas: z.array(quota).describe("Sorted by scope and name.") });
 
 const bytes = z.int().min(0).describe("The approximate memory that it takes.");
-const instances = z.int().min(0);
-const account = z.strictObject({ name: z.string(), instances, bytes });
-const shares = z.array(z.strictObject({ name: z.string(), count: z.int().min(0), bytes }));
+const instances = z.int().min(0).describe("The number of its instances.");
+const account = z.strictObject({
+  name: z.string().describe("The name of the namespace or the token."),
+  instances,
+  bytes,
+});
+const shares = z.array(
+  z.strictObject({
+    name: z.string().describe("The name of the token."),
+    count: z.int().min(0).describe("How many entries it has."),
+    bytes,
+  }),
+);
 
 export const usage = z
   .strictObject({
@@ -789,36 +941,40 @@ export const usage = z
       .describe("With everything that they have stored, also their shares of the pools."),
     pools: z
       .strictObject({
-        leases: shares,
-        deletedConfigurations: shares,
-        emptyServices: shares,
-        retainedOverrides: shares,
-        idempotencyResults: shares,
+        leases: shares.describe("Leases of keys, and sessions."),
+        deletedConfigurations: shares.describe("Deleted configurations that can be restored."),
+        emptyServices: shares.describe("Services without instances."),
+        retainedOverrides: shares.describe("Overrides of instances that have left."),
+        idempotencyResults: shares.describe("Results that are kept for an `Idempotency-Key`."),
       })
       .describe("The tokens that hold most of what all tokens share. Sessions are leases."),
-    services: z.array(z.strictObject({ namespace: z.string(), name: z.string(), instances, bytes })),
-    keys: z.array(
-      z.strictObject({
-        store: z.string().describe("`etcd`, `consul`, `zookeeper` or `nacos`."),
-        prefix: z.string().describe("The first part of their paths; empty for keys without a slash."),
-        keys: z.int(),
-        bytes,
-      }),
-    ),
+    services: z
+      .array(z.strictObject({ namespace, name: service, instances, bytes }))
+      .describe("The largest services."),
+    keys: z
+      .array(
+        z.strictObject({
+          store: z.string().describe("`etcd`, `consul`, `zookeeper` or `nacos`."),
+          prefix: z.string().describe("The first part of their paths; empty for keys without a slash."),
+          keys: z.int().describe("The number of keys."),
+          bytes,
+        }),
+      )
+      .describe("The largest prefixes of keys."),
   })
   .meta({ id: "Usage" });
 
 const timeOrNull = z.iso.datetime().nullable();
 const tokenFields = {
-  name: z.string(),
+  name: z.string().describe("The name of the token."),
   source: z
     .enum(["cluster", "file"])
     .describe("`file`: from `--auth-tokens-file` of this member. The API cannot change it."),
-  grants: z.partialRecord(z.enum(accessRights), z.array(z.string())),
-  createdAt: timeOrNull,
-  lifetimeMs: z.int().nullable(),
-  expiresAt: timeOrNull,
-  expired: z.boolean(),
+  grants: caller.shape.grants,
+  createdAt: timeOrNull.describe("When it was made. Null for a token from a file."),
+  lifetimeMs: z.int().nullable().describe("How long each of its secrets works. Null for no limit."),
+  expiresAt: timeOrNull.describe("When it expires. Null if it never does."),
+  expired: z.boolean().describe("Whether it has expired."),
   previousExpiresAt: timeOrNull.describe(
     "Until when the secret from before the last rotation works; null if it has ended.",
   ),
@@ -831,26 +987,30 @@ export const tokenWithSecret = z
   })
   .meta({ id: "TokenWithSecret" });
 export const tokens = z
-  .strictObject({ tokens: z.array(token), next: z.string().optional() })
+  .strictObject({ tokens: z.array(token).describe("Sorted by name."), next })
   .meta({ id: "Tokens" });
 
-export const signInIssuers = z.strictObject({ issuers: z.array(z.string()) });
+export const signInIssuers = z.strictObject({
+  issuers: z.array(z.string()).describe("The names of the issuers."),
+});
 export const signIn = z
   .strictObject({
     url: z.string().describe("The issuer's page, for the browser."),
-    pending: z.strictObject({
-      issuer: z.string(),
-      redirectUrl: z.string(),
-      state: z.string(),
-      nonce: z.string(),
-      verifier: z.string(),
-    }),
+    pending: z
+      .strictObject({
+        issuer: z.string().describe("The name of the issuer."),
+        redirectUrl: z.string().describe("Where the issuer sends the browser back."),
+        state: z.string().describe("Ties the issuer's response to this sign-in."),
+        nonce: z.string().describe("Ties the ID token to this sign-in."),
+        verifier: z.string().describe("The PKCE code verifier."),
+      })
+      .describe("Keep it secret, and send it as `signIn` to `POST /v1/login`."),
   })
   .meta({ id: "SignIn" });
 const loginFields = {
   person,
   token: z.string().describe("The stored token whose grants it has."),
-  expiresAt: time,
+  expiresAt: time.describe("When the login ends."),
 };
 export const newLogin = z
   .strictObject({
@@ -861,27 +1021,34 @@ export const newLogin = z
   .meta({ id: "NewLogin" });
 export const logins = z
   .strictObject({
-    logins: z.array(z.strictObject({ ...loginFields, createdAt: time })),
-    next: z.string().optional(),
+    logins: z
+      .array(z.strictObject({ ...loginFields, createdAt: time.describe("When the person logged in.") }))
+      .describe("The oldest first."),
+    next,
   })
   .meta({ id: "Logins" });
 export const endedLogins = z.strictObject({ person: z.string().describe("The id of the person.") });
 
 const listedKey = z.strictObject({
-  key: z.string(),
+  key: z.string().describe("The key, or the path of a ZooKeeper node. `\\xNN` stands for a byte."),
   bytes: z.int().describe("The size of the value."),
   revision: z.int().describe("The revision of the key's last change."),
-  modifiedAt: z.iso.datetime(),
+  modifiedAt: z.iso.datetime().describe("The time of the key's last change."),
   hasLease: z.boolean().describe("Whether a lease or a session holds the key."),
 });
 export const keyWithValue = listedKey
-  .extend({ value: z.string().optional(), valueBase64: z.string().optional() })
+  .extend({
+    value: z.string().optional().describe("The value, if it is UTF-8."),
+    valueBase64: z.string().optional().describe("The value, if it is not UTF-8."),
+  })
   .meta({ id: "Key" });
 export const keyPage = z
   .strictObject({
-    keys: z.array(listedKey),
+    keys: z.array(listedKey).describe("The keys, without their values."),
     folders: z.array(z.string()).optional().describe("With `folders=true`: the prefixes of the next level."),
-    next: z.string().optional(),
+    next,
   })
   .meta({ id: "Keys" });
-export const keyChanged = z.strictObject({ revision: z.int() }).meta({ id: "KeyChanged" });
+export const keyChanged = z
+  .strictObject({ revision: z.int().describe("The revision of the change.") })
+  .meta({ id: "KeyChanged" });

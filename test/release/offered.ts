@@ -28,6 +28,8 @@ interface Schema {
   readonly $ref?: string;
   readonly type?: string;
   readonly const?: unknown;
+  readonly "x-rollcall-const"?: boolean;
+  readonly propertyNames?: { readonly pattern?: string };
   readonly enum?: readonly unknown[];
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly required?: readonly string[];
@@ -58,7 +60,20 @@ interface Document {
 /** In a line such as `Registration needs port`. There may be fewer of these, but not more. */
 export const needs = " needs ";
 
-function httpApi({ paths, components }: Document): string[] {
+/** The names under which offered.txt has these schemas. The name of a schema is in no request or response. */
+const releasedNames: Readonly<Record<string, string>> = {
+  OverrideRequest: "Override",
+  TokenRequest: "NewToken",
+  SignInRequest: "NewSignIn",
+  AnonymousGrantsRequest: "NewAnonymousGrants",
+};
+
+function nameOf(reference: string): string {
+  const name = reference.split("/").at(-1)!;
+  return releasedNames[name] ?? name;
+}
+
+function httpApi({ paths, components: { schemas } }: Document): string[] {
   const calls = Object.entries(paths).flatMap(([path, operations]) =>
     Object.entries(operations).flatMap(([method, operation]) =>
       callLines(`${method.toUpperCase()} ${path}`, operation),
@@ -68,7 +83,14 @@ function httpApi({ paths, components }: Document): string[] {
     calls.some((line) => / takes .*: (\w+)$/.exec(line)?.[1] === name);
   return [
     ...calls,
-    ...Object.entries(components.schemas).flatMap(([name, schema]) => fields(name, schema, isSent(name))),
+    ...Object.entries(schemas).flatMap(([id, schema]) => {
+      // A client tells the alternatives of a union apart by their fields, so these are listed under the union too.
+      const alternatives = (schema.oneOf ?? []).flatMap(
+        ({ $ref }) => schemas[$ref?.split("/").at(-1) ?? ""] ?? [],
+      );
+      const name = nameOf(id);
+      return fields(name, { ...schema, oneOf: [...(schema.oneOf ?? []), ...alternatives] }, isSent(name));
+    }),
   ];
 }
 
@@ -80,7 +102,10 @@ function callLines(call: string, { parameters, requestBody, responses }: Operati
     ...parameters
       .filter((parameter) => parameter.in !== "path")
       .flatMap(({ name, in: place, required, schema }) => [
-        ...fields(`${call} ${place} ${name}`, schema, true),
+        // The entries of such an object are sent as `NAME.KEY=VALUE`.
+        ...(schema.propertyNames?.pattern === `^${name}\\.`
+          ? [`${call} ${place} ${name}.KEY: string`]
+          : fields(`${call} ${place} ${name}`, schema, true)),
         ...(required ? [`${call}${needs}${place} ${name}`] : []),
       ]),
     ...contentLines(`${call} takes`, requestBody?.content, true),
@@ -98,7 +123,7 @@ function contentLines(place: string, content: Content = {}, isSent: boolean): st
 function fields(place: string, schema: Schema, isSent: boolean): string[] {
   const { $ref, type, enum: values = [], properties = {}, required = [], items } = schema;
   const { additionalProperties: others, oneOf = [], anyOf = [] } = schema;
-  if ($ref !== undefined) return [`${place}: ${$ref.split("/").at(-1)}`];
+  if ($ref !== undefined) return [`${place}: ${nameOf($ref)}`];
   return [
     type === undefined ? place : `${place}: ${type}`,
     ...values.map((value) => `${place} = ${String(value)}`),
@@ -112,8 +137,10 @@ function fields(place: string, schema: Schema, isSent: boolean): string[] {
 
 /** Tells the alternatives of a union apart, such as ` (op register)`. */
 function kindOf({ properties = {} }: Schema): string {
-  const constant = Object.entries(properties).find(([, field]) => field.const !== undefined);
-  return constant === undefined ? "" : ` (${constant[0]} ${String(constant[1].const)})`;
+  const constant = Object.entries(properties)
+    .map(([name, field]) => [name, field.const ?? field["x-rollcall-const"]] as const)
+    .find(([, value]) => value !== undefined);
+  return constant === undefined ? "" : ` (${constant[0]} ${String(constant[1])})`;
 }
 
 /** Nouns also in the singular, and alone with the flags of the command that they then stand for. */

@@ -114,10 +114,9 @@ export class Contract {
   }
 
   #schema(schema: object): z.ZodType {
-    const text = JSON.stringify({ ...schema, $defs: this.#document.components.schemas }).replaceAll(
-      '"#/components/schemas/',
-      '"#/$defs/',
-    );
+    const text = JSON.stringify({ ...schema, $defs: this.#document.components.schemas })
+      .replaceAll('"#/components/schemas/', '"#/$defs/')
+      .replaceAll('"x-rollcall-const":', '"const":');
     const key = JSON.stringify(schema);
     const known = this.#schemas.get(key);
     if (known !== undefined) return known;

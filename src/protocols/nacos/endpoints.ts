@@ -12,9 +12,13 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { body, noBody, readBytes, type BodyRule } from "../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../serving/listeners/http/endpoint.ts";
-import { flagParameter, integerParameter } from "../../serving/listeners/http/parameters.ts";
+import {
+  flagParameter,
+  integerParameter,
+  namespaceParameter,
+} from "../../serving/listeners/http/parameters.ts";
 import type { KeyspaceView } from "../../state/keyspace/view.ts";
-import { name, oneOf, serviceName, strict, text } from "../../serving/input/schema-parts.ts";
+import { oneOf, serviceName, strict, text } from "../../serving/input/schema-parts.ts";
 import { policies } from "../../serving/policy.ts";
 import { archiveBytesMax, readPublication } from "./configuration-fields.ts";
 import * as configurations from "./configurations.ts";
@@ -22,10 +26,9 @@ import { listenersOf } from "./listener-list.ts";
 
 const path = "/v1/configurations/{group}/{dataId}";
 const params = { group: serviceName, dataId: serviceName };
-/** Default: the token's namespace. */
-const query = { namespace: name.optional() };
-const search = text(512, 0).default("");
-const md5 = text(32, 0).default("");
+const query = { namespace: namespaceParameter };
+const search = text(512, 0).default("").describe("Words that the group or the data id must contain.");
+const md5 = text(32, 0).default("").describe("Only if the present content has this MD5.");
 
 /** The largest configuration has 1.5 MiB, and JSON escapes make it longer. */
 const bodyBytesMax = 4 * 1024 * 1024;
@@ -69,7 +72,14 @@ export const configurationEndpoints: readonly Endpoint[] = [
     path: "/v1/configurations",
     summary:
       "The configurations of a namespace whose group and data id have all words of the search. With `deleted`, those that can be restored.",
-    query: { ...query, search, limit: integerParameter(1, 1_000).default(200), deleted: flagParameter },
+    query: {
+      ...query,
+      search,
+      limit: integerParameter(1, 1_000)
+        .default(200)
+        .describe("The maximum number of configurations to return."),
+      deleted: flagParameter.describe("List the deleted configurations instead."),
+    },
     responses: [{ status: 200, description: "The first matches.", schema: null }],
     handle: async ({
       caller,
@@ -103,7 +113,12 @@ export const configurationEndpoints: readonly Endpoint[] = [
     path: "/v1/configurations/import",
     summary:
       "Publish the configurations of a ZIP in Nacos' format. With `ifPresent=abort`, nothing is published if one of them exists.",
-    query: { ...query, ifPresent: oneOf(["abort", "skip", "overwrite"]).default("abort") },
+    query: {
+      ...query,
+      ifPresent: oneOf(["abort", "skip", "overwrite"])
+        .default("abort")
+        .describe("What to do if a configuration exists already."),
+    },
     keepsResult: false,
     body: zipBody,
     errors: ["conflict"],
@@ -141,7 +156,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     summary:
       "One configuration with its earlier versions, the newest first. With `deleted`, one that can be restored.",
     params,
-    query: { ...query, deleted: flagParameter },
+    query: { ...query, deleted: flagParameter.describe("Read a deleted configuration instead.") },
     responses: [{ status: 200, description: "The configuration.", schema: null }],
     handle: ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, deleted } }) => {
       const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
@@ -160,7 +175,12 @@ export const configurationEndpoints: readonly Endpoint[] = [
     summary:
       "The clients that listen to a configuration at any member, with the version that each has. `allCurrent` is null if a member is silent.",
     params,
-    query: { ...query, limit: integerParameter(1, 100_000).default(1_000) },
+    query: {
+      ...query,
+      limit: integerParameter(1, 100_000)
+        .default(1_000)
+        .describe("The maximum number of listeners to return."),
+    },
     responses: [
       { status: 200, description: "Listeners without the present version come first.", schema: null },
     ],
@@ -183,12 +203,17 @@ export const configurationEndpoints: readonly Endpoint[] = [
     keepsResult: false,
     body: body(
       strict({
-        content: z.string().min(1, { error: "must not be empty" }),
-        type: text(32).default("text"),
-        encryptedDataKey: text(4_096, 0).default(""),
-        description: text(1_024, 0).optional(),
+        content: z.string().min(1, { error: "must not be empty" }).describe("The text of the configuration."),
+        type: text(32).default("text").describe("Its format, such as `yaml` or `properties`."),
+        encryptedDataKey: text(4_096, 0)
+          .default("")
+          .describe("For Nacos clients that encrypt the content. Stored as it is."),
+        description: text(1_024, 0).optional().describe("A note for people."),
         ifMd5: md5,
-        ifAbsent: z.boolean({ error: "must be true or false" }).default(false),
+        ifAbsent: z
+          .boolean({ error: "must be true or false" })
+          .default(false)
+          .describe("Only if the configuration does not exist."),
       }),
       { bytesMax: bodyBytesMax },
     ),
@@ -215,7 +240,11 @@ export const configurationEndpoints: readonly Endpoint[] = [
     summary:
       "Delete a configuration. Its history is kept, unless `purge` is set. With `ifMd5` only if its content has that MD5 now.",
     params,
-    query: { ...query, ifMd5: md5, purge: flagParameter },
+    query: {
+      ...query,
+      ifMd5: md5,
+      purge: flagParameter.describe("Also delete its history, so that it cannot be restored."),
+    },
     keepsResult: false,
     body: noBody,
     responses: [

@@ -17,17 +17,23 @@ const host = z
   // Two ways to write one address must not be two addresses.
   .overwrite(withoutBrackets)
   .describe("Host name, IPv4 or IPv6 address at which clients reach the instance.");
-const port = integer(0, 65_535);
+const port = integer(0, 65_535).describe("The port at which clients reach the instance.");
 const scheme = pattern(
   new RegExp(`^[A-Za-z][A-Za-z0-9+.-]{0,${registryLimits.schemeChars - 1}}$`),
   `must be a URL scheme such as http or grpc, of 1-${registryLimits.schemeChars} characters`,
+).describe("The URL scheme with which clients call the instance, such as `https` or `grpc`.");
+export const version = text(registryLimits.versionChars).describe(
+  "The version of the instance's program, for filters and traffic splits.",
 );
-export const version = text(registryLimits.versionChars);
-const zone = text(registryLimits.zoneChars);
+const zone = text(registryLimits.zoneChars).describe(
+  "Where the instance runs, such as an availability zone.",
+);
 export const weight = integer(0, registryLimits.weightMax).describe(
   "The chance to come first with `order=weighted`. Instances with 0 come last.",
 );
-export const tags = listOf(text(registryLimits.tagChars), 0, registryLimits.tags);
+export const tags = listOf(text(registryLimits.tagChars), 0, registryLimits.tags).describe(
+  "Labels to filter by.",
+);
 const metadataValue = text(registryLimits.metadataValueChars, 0);
 const ttlMs = integer(registryLimits.ttlMsMin, registryLimits.ttlMsMax, "milliseconds").describe(
   "The instance expires after this time without a renewal.",
@@ -47,7 +53,7 @@ export const declaration = {
   metadata: pairs(metadataValue)
     .default({})
     .describe(
-      `With \`${permanentMark.join(": ")}\` and the longest TTL, the members renew the lease. For a server that cannot send heartbeats, \`heartbeats: false\` is simpler.`,
+      `Your own keys and values, to filter by. With \`${permanentMark.join(": ")}\` and the longest TTL, the members renew the lease.`,
     ),
   status: status.default(declarationDefaults.status),
   ttlMs: ttlMs.default(declarationDefaults.ttlMs),
@@ -62,7 +68,10 @@ export const changes = {
   zone: zone.nullable().optional(),
   weight: weight.nullable().optional(),
   tags: tags.nullable().optional(),
-  metadata: pairs(metadataValue.nullable()).nullable().optional(),
+  metadata: pairs(metadataValue.nullable())
+    .nullable()
+    .optional()
+    .describe("Merged into the present metadata. `null` removes a key."),
   status: status.nullable().optional(),
   ttlMs: ttlMs.nullable().optional(),
 };

@@ -94,7 +94,7 @@ export const serviceName = z
   .refine(isServiceName, { error: `must be a name: ${serviceNameRule}` })
   .meta({ pattern: serviceNamePattern.source, maxLength: serviceNameChars });
 
-export const status = oneOf(instanceStatuses);
+export const status = oneOf(instanceStatuses).describe("Only an instance that is `up` should get calls.");
 
 const loadRule = "must be a number from 0 to 1";
 /** The share of its capacity that an instance uses. */

@@ -19,11 +19,16 @@ test("src/manual/http-api.md is what the endpoints and the guide say", async () 
   const page = [
     introduction,
     table(
-      ["Call", "What it does"],
-      calls.map((call) => [`[\`${call.method} ${call.path}\`](#${anchorOf(call)})`, call.brief]),
+      ["Step", "Call"],
+      Object.entries(basicCalls).map(([id, step]) => [step, linkTo(calls.find((call) => call.id === id)!)]),
     ),
+    usage,
     ...guide.map(({ title, points }) => `## ${title}\n\n${points.map((point) => `- ${point}`).join("\n")}`),
     "## All calls",
+    table(
+      ["Call", "What it does"],
+      calls.map((call) => [linkTo(call), call.brief]),
+    ),
     ...calls.map((call) => section(call, calls)),
   ];
   await expect(`${page.join("\n\n")}\n`).toMatchFileSnapshot("../../../src/manual/http-api.md");
@@ -31,11 +36,21 @@ test("src/manual/http-api.md is what the endpoints and the guide say", async () 
 
 const introduction = `# The HTTP API
 
-To begin, register an instance, renew it before its lease ends, find the instances of a service, and watch it. Every
-member also serves this page at \`/docs\`, with the statuses of each call, and at \`/openapi.json\` for programs.
+Most programs need only these four calls. The others are under [All calls](#all-calls).`;
 
-To try the examples, start a cluster with \`rollcall dev\`, and register \`web-1\` with the first one. Where they say 42, put
-the \`revision\` that it got.`;
+const basicCalls = {
+  registerInstance: "Register an instance",
+  renewInstance: "Renew it before its lease ends",
+  discoverInstances: "Discover the instances of a service",
+  watchServices: "Watch for changes",
+};
+
+const usage = `To try the examples, start a cluster with \`rollcall dev\`, and register \`web-1\` with the first one. Where they say 42, put
+the \`revision\` that it got.
+
+Every member also serves this page at \`/docs\`, with the statuses of each call. From its \`/openapi.json\`, OpenAPI Generator
+makes clients for Java, Go and Python with its default settings. In Java, \`tags\` of an override and \`trafficSplit\` of the
+settings begin empty, and sending them empty clears them. Set them to \`null\` to leave them out.`;
 
 function section(call: DocumentedCall, all: readonly DocumentedCall[]): string {
   const isGeneral = ([name = ""]: readonly string[]): boolean => general.has(name);
@@ -65,11 +80,13 @@ function answerOf(call: DocumentedCall, all: readonly DocumentedCall[]): string 
   if (output === "") return "";
   const first = all.find((call) => call.output === output);
   const isShown = first !== undefined && first !== call && output.length > 200;
-  if (isShown) return `The response is like that of [\`${titleOf(first)}\`](#${anchorOf(first)}).`;
+  if (isShown) return `The response is like that of ${linkTo(first)}.`;
   return `\`\`\`${output.startsWith("{") ? "json" : "text"}\n${output}\n\`\`\``;
 }
 
 const titleOf = ({ method, path }: DocumentedCall): string => `${method} ${path}`;
+
+const linkTo = (call: DocumentedCall): string => `[\`${titleOf(call)}\`](#${anchorOf(call)})`;
 
 /** As GitHub makes it from the heading. */
 function anchorOf(call: DocumentedCall): string {

@@ -46,6 +46,7 @@ test("the check of a service is shown without its secrets, and null removes it",
 
 test.for([
   [{ kind: "tcp", path: "/" }, "kind is http"],
+  [{ kind: "tcp", headers: { A: "b" } }, "kind is http"],
   [{ kind: "http", skipVerify: true }, "tls is true"],
   [{ kind: "http", host: "elsewhere" }, "host"],
   [{ kind: "http", path: "/a b" }, "percent-encoded"],
@@ -55,6 +56,12 @@ test.for([
   const { ask } = await serve();
   const { status, json } = await ask("PUT", path, { body: { ...address, checks: [check] } });
   expect([status, json.detail]).toEqual([400, expect.stringContaining(says)]);
+});
+
+test("a check of any kind may have empty headers, which a generated Java client always sends", async () => {
+  const { ask } = await serve();
+  const { status } = await ask("PUT", path, { body: { ...address, checks: [{ kind: "tcp", headers: {} }] } });
+  expect(status).toBe(201);
 });
 
 function tokenWith(name: string, rights: AccessRight[]): AccessToken {

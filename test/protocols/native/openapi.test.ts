@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { endpoints, pathsOf } from "../../../src/protocols/native/endpoints.ts";
+import { endpoints, pathsOf, storeEndpoints } from "../../../src/protocols/native/endpoints.ts";
 import { openApiDocument } from "../../../src/protocols/native/docs/openapi.ts";
 import { finish } from "../../../src/base/lib/steps.ts";
 import { serve } from "./harness.ts";
@@ -89,7 +89,63 @@ test("parameters have the type of their value, with its limits and default", () 
     default: "id",
   });
   expect(shown["tag"]).toMatchObject({ type: "array" });
-  expect(shown).toHaveProperty(["meta.KEY"]);
+  expect(parameters).toContainEqual(expect.objectContaining({ name: "meta", style: "form", explode: true }));
+});
+
+interface Part {
+  readonly $ref?: string;
+  readonly description?: string;
+  readonly type?: unknown;
+  readonly format?: string;
+  readonly maximum?: number;
+}
+
+/** Every object in `value`, with its place. */
+function partsOf(value: unknown, place = ""): (readonly [string, Part])[] {
+  if (typeof value !== "object" || value === null) return [];
+  return [
+    [place, value],
+    ...Object.entries(value).flatMap(([key, part]) => partsOf(part, `${place}/${key}`)),
+  ];
+}
+
+const parts = new Map(partsOf(finish(openApiDocument(storeEndpoints)), "#"));
+const placesOf = (isFaulty: (part: Part, place: string) => boolean): string[] =>
+  [...parts].filter(([place, part]) => isFaulty(part, place)).map(([place]) => place);
+
+test("every field and every parameter has a meaning", () => {
+  const isField = (place: string): boolean => /\/(?:properties\/[^/]+|parameters\/\d+)$/.test(place);
+  expect(placesOf((_, place) => isField(place)).length).toBeGreaterThan(1_000);
+  expect(
+    placesOf(
+      ({ description, $ref = "" }, place) => isField(place) && !(description ?? parts.get($ref)?.description),
+    ),
+  ).toEqual([]);
+});
+
+test("every watch event has a name", () => {
+  const names = "Snapshot Put Delete Service Sync Goaway".split(" ");
+  expect(document.components.schemas.WatchEvent.oneOf).toEqual(
+    names.map((name) => ({ $ref: `#/components/schemas/${name}Event` })),
+  );
+});
+
+// test/compatibility/openapi generates the clients, which takes minutes.
+test("the document has no construct that is known to break a generated client", () => {
+  const names = Object.keys(document.components.schemas);
+  expect(names, "hides java.lang.Override").not.toContain("Override");
+  expect(
+    names.filter((name) => names.includes(`New${name}`)),
+    "Go's constructors",
+  ).toEqual([]);
+  expect(JSON.stringify(document), "Python's regular expressions").not.toContain("\\p{");
+  expect(placesOf((part) => part.type === "boolean" && ("const" in part || "enum" in part))).toEqual([]);
+  expect(
+    placesOf(
+      ({ type, format, maximum = Infinity }) =>
+        type === "integer" && maximum >= 2 ** 31 && format !== "int64",
+    ),
+  ).toEqual([]);
 });
 
 test("the document is served, and says which version of OpenAPI it is", async () => {

@@ -1,5 +1,6 @@
 /** Every call of /openapi.json as the pages show it: text and rows of text. Text between backticks is code. */
 
+import { metaParameter } from "../../../serving/listeners/http/parameters.ts";
 import type { Policy } from "../../../serving/policy.ts";
 import { exampleNames } from "./examples.ts";
 import { allExamples } from "./store-examples.ts";
@@ -38,14 +39,14 @@ interface Operation {
     readonly description?: string;
     readonly schema: Schema;
   }[];
-  readonly requestBody?: {
-    readonly content: Readonly<Record<string, { readonly schema: Schema & { readonly $ref?: string } }>>;
-  };
+  readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema: Schema }>> };
   readonly responses: Readonly<Record<string, { readonly description: string }>>;
   readonly "x-rollcall-policy": Policy;
 }
 
 interface Schema {
+  readonly $ref?: string;
+  readonly const?: string;
   readonly description?: string;
   readonly enum?: readonly string[];
   readonly minimum?: number;
@@ -55,6 +56,9 @@ interface Schema {
   readonly default?: unknown;
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly required?: readonly string[];
+  readonly items?: Schema;
+  readonly oneOf?: readonly Schema[];
+  readonly anyOf?: readonly Schema[];
 }
 
 type Schemas = Readonly<Record<string, Schema>>;
@@ -92,7 +96,7 @@ function callOf(method: string, path: string, operation: Operation, schemas: Sch
     brief: /^.*?\.(?= |$)/.exec(summary)?.[0] ?? summary,
     access: accessInWords(operation["x-rollcall-policy"]),
     parameters: parameters.map(({ name, in: place, required, description, schema }) => [
-      `${name}${required ? " (required)" : ""}`,
+      `${name === metaParameter ? `${name}.KEY` : name}${required ? " (required)" : ""}`,
       place,
       meaningOf({ ...schema, ...(description === undefined ? {} : { description }) }),
     ]),
@@ -102,14 +106,66 @@ function callOf(method: string, path: string, operation: Operation, schemas: Sch
   };
 }
 
+interface Field {
+  readonly name: string;
+  readonly isRequired: boolean;
+  readonly schema: Schema;
+}
+
+/** The fields of the body. Each is followed by its own fields, or by those of its items. */
 function bodyFields({ requestBody }: Operation, schemas: Schemas): readonly Row[] {
   const [content] = Object.values(requestBody?.content ?? {});
-  const { properties = {}, required = [] } =
-    schemas[content?.schema.$ref?.split("/").at(-1) ?? ""] ?? content?.schema ?? {};
-  return Object.entries(properties).map(([name, schema]) => [
-    `${name}${required.includes(name) ? " (required)" : ""}`,
+  const row = (prefix: string, { name, isRequired, schema }: Field): Row => [
+    `${prefix}${name}${isRequired ? " (required)" : ""}`,
     meaningOf(schema),
-  ]);
+  ];
+  return fieldsOf(content?.schema ?? {}, schemas).flatMap((field) => {
+    const { items } = field.schema;
+    const prefix = `${field.name}${items === undefined ? "" : "[]"}.`;
+    return [row("", field), ...fieldsOf(items ?? field.schema, schemas).map((inner) => row(prefix, inner))];
+  });
+}
+
+function fieldsOf(schema: Schema, schemas: Schemas): readonly Field[] {
+  const { properties = {}, required = [], oneOf } = resolved(schema, schemas);
+  if (oneOf !== undefined) return merged(oneOf.map((one) => fieldsOf(one, schemas)));
+  return Object.entries(properties).map(([name, field]) => ({
+    name,
+    isRequired: required.includes(name),
+    schema: resolved(field, schemas),
+  }));
+}
+
+/** Follows a reference, and takes the value of a nullable field. */
+function resolved({ $ref, anyOf, ...own }: Schema, schemas: Schemas): Schema {
+  const inner = anyOf?.[0] ?? schemas[$ref?.split("/").at(-1) ?? ""];
+  return inner === undefined ? own : { ...resolved(inner, schemas), ...own };
+}
+
+/** Each field of a union once, with the alternatives that have it. The first field of an alternative names it. */
+function merged(alternatives: readonly (readonly Field[])[]): readonly Field[] {
+  const uses = alternatives.flatMap((fields) =>
+    fields.map((field) => ({ ...field, kind: fields[0]?.schema.const ?? "" })),
+  );
+  return [...Map.groupBy(uses, ({ name }) => name)].map(([name, all]) => {
+    const { schema } = all[0]!;
+    const kinds = all.map(({ kind }) => kind);
+    const scope = all.length === alternatives.length ? "" : `For ${inCode(kinds)}. `;
+    return {
+      name,
+      isRequired: scope === "" && all.every(({ isRequired }) => isRequired),
+      schema: {
+        ...schema,
+        description: `${scope}${schema.description}`,
+        default: all.every((use) => use.schema.default !== undefined) ? schema.default : undefined,
+        ...(schema.const === undefined ? {} : { enum: kinds }),
+      },
+    };
+  });
+}
+
+function inCode(words: readonly string[]): string {
+  return words.map((word) => `\`${word}\``).join(", ");
 }
 
 function accessInWords({ right, priority, tokenless }: Policy): string {
@@ -126,7 +182,7 @@ function meaningOf(schema: Schema): string {
   const { description, enum: choices, minimum, maximum, maxLength, maxItems, default: standard } = schema;
   const rules = [
     description,
-    choices && `One of ${choices.map((choice) => `\`${choice}\``).join(", ")}.`,
+    choices && `One of ${inCode(choices)}.`,
     minimum !== undefined && maximum !== undefined && `${minimum} to ${maximum}.`,
     maxLength !== undefined && `At most ${maxLength} characters.`,
     maxItems !== undefined && `At most ${maxItems} items.`,

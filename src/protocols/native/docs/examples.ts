@@ -3,6 +3,7 @@
  * endpoint.
  */
 
+import { ownVersion } from "../../../base/config/package.ts";
 import { grantsJson } from "../../../base/lib/access-token.ts";
 import { Rights } from "../../../serving/rights.ts";
 import { problemKinds } from "../../../serving/listeners/http/problem.ts";
@@ -101,7 +102,7 @@ const member = {
   lastContactMs: 0,
   matchIndex: 810,
   appliedIndex: 810,
-  version: "1.1.0",
+  version: ownVersion(),
   diskWriteMs: 0.9,
   eventLoopLagMs: 0,
   peerTls: { mode: "plain" as const, reached: [] },

@@ -130,7 +130,7 @@ const otherHeaders: Readonly<Record<string, Json>> = {
 };
 
 function header(type: "string" | "integer", description: string): Json {
-  return { description, schema: { type } };
+  return { description, schema: type === "integer" ? { type, format: "int64" } : { type } };
 }
 
 function referencesTo(names: readonly string[]): Json {
@@ -179,26 +179,53 @@ function tagOf({ path }: Endpoint): string {
   return first === "v1" ? second : "process";
 }
 
+/** What a parameter in a path means, by the segment before it. */
+const meaningAfter: Readonly<Record<string, string>> = {
+  namespaces: "The namespace of the service.",
+  services: "The name of the service.",
+  instances: "The id of the instance, unique within its service.",
+  members: "The id of the member.",
+  tokens: "The name of the token.",
+  logins: "The id of the person.",
+  quotas: "Whether the quota limits a namespace or a token.",
+  "{scope}": "The name of the namespace or the token.",
+  keys: "The protocol whose clients use the keys.",
+  configurations: "The group of the configuration.",
+  "{group}": "The name of the configuration within its group.",
+  console: "The name of the file.",
+  errors: "The `code` of an error.",
+};
+
 function pathParameters({ params }: Endpoint, path: string, components: Components): Json[] {
-  return [...path.matchAll(/\{(\w+)\}/g)].map(([, parameter = ""]) => ({
+  return [...path.matchAll(/(?<=([^/]+)\/)\{(\w+)\}/g)].map(([, before = "", parameter = ""]) => ({
     name: parameter,
     in: "path",
     required: true,
+    description: meaningAfter[before],
     schema: components.schemaOf(params?.[parameter] ?? name, "output"),
   }));
 }
 
 function queryParameters({ query }: Endpoint, components: Components): Json[] {
   return Object.entries(query).map(([parameter, schema]) => ({
-    name: parameter === metaParameter ? `${metaParameter}.KEY` : parameter,
+    name: parameter,
     in: "query",
     required: !schema.safeParse(undefined).success,
     ...(schema.description === undefined ? {} : { description: schema.description }),
     ...(isRepeatable(schema) ? { explode: true } : {}),
     // In a URL everything is text. The schema shows what the text means.
-    schema: parameter === metaParameter ? { type: "string" } : components.schemaOf(schema, "output"),
+    ...(parameter === metaParameter ? metadataFilter : { schema: components.schemaOf(schema, "output") }),
   }));
 }
+
+/**
+ * OpenAPI has no patterns for the names of parameters, but it sends each entry of an exploded object as a parameter.
+ * The values have no type, because the Java client would otherwise send the whole map as one value.
+ */
+const metadataFilter: Json = {
+  style: "form",
+  schema: { type: "object", propertyNames: { pattern: `^${metaParameter}\\.` } },
+};
 
 const idempotencyKey: RequestHeader = {
   name: "Idempotency-Key",
@@ -289,8 +316,42 @@ class Components {
    */
   #convert(schema: z.ZodType, io: "input" | "output"): Json {
     const converted = z.toJSONSchema(schema, { io, unrepresentable: "any" });
-    return JSON.parse(JSON.stringify(converted).replaceAll('"#/$defs/', '"#/components/schemas/')) as Json;
+    const text = JSON.stringify(converted).replaceAll('"#/$defs/', '"#/components/schemas/');
+    return JSON.parse(text, (_, part: unknown) => {
+      if (typeof part === "object" && part !== null) {
+        adaptToGenerators(part as Json);
+        liftDescription(part as Json);
+      }
+      return part;
+    }) as Json;
   }
+}
+
+const int32Max = 2 ** 31 - 1;
+
+/** Rewrites the constructs from which OpenAPI Generator makes a broken client. */
+function adaptToGenerators(schema: z.core.JSONSchema.BaseSchema): void {
+  if (schema.type === "integer") {
+    // Without a format, Java and Go use 32 bits. Revisions exceed that after a restore.
+    if ((schema.maximum ?? Infinity) > int32Max) schema.format = "int64";
+    // These bounds come from JavaScript, and tell a reader nothing.
+    if (schema.minimum === Number.MIN_SAFE_INTEGER) delete schema.minimum;
+    if (schema.maximum === Number.MAX_SAFE_INTEGER) delete schema.maximum;
+  }
+  // Python compares a boolean with its constant as a string, and so refuses every value.
+  if (schema.type === "boolean" && schema.const !== undefined) {
+    schema["x-rollcall-const"] = schema.const;
+    delete schema.const;
+  }
+  // Python's regular expressions have no Unicode categories.
+  if (typeof schema.pattern === "string")
+    schema.pattern = schema.pattern.replace("\\p{Cc}\\p{Zl}\\p{Zp}", "\\x00-\\x1f\\x7f-\\x9f\\u2028\\u2029");
+}
+
+/** zod leaves the description of a nullable field on its first alternative, where no generator looks. */
+function liftDescription(schema: z.core.JSONSchema.BaseSchema): void {
+  const [value, other] = schema.anyOf ?? [];
+  if (other?.type === "null" && value?.description !== undefined) schema.description ??= value.description;
 }
 
 function waitHeaders(status: number): string[] {

@@ -25,7 +25,7 @@ const newGrants = strict({
   networks: listOf(network, 0, administrationLimits.anonymousNetworks)
     .optional()
     .describe("Only clients in these networks get the grants. By default all clients do."),
-}).meta({ id: "NewAnonymousGrants" });
+}).meta({ id: "AnonymousGrantsRequest" });
 
 export const getAnonymous: Endpoint = read({
   id: "getAnonymous",

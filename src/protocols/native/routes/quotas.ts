@@ -74,7 +74,7 @@ export const deleteQuota: Endpoint = write({
     {
       status: 200,
       description: "The quota is removed.",
-      schema: z.strictObject({ scope: z.enum(scopes), name: z.string() }),
+      schema: quota.pick({ scope: true, name: true }),
     },
   ],
   errors: ["not_found"],

@@ -32,7 +32,14 @@ const selector = text(1_024).refine((one) => parseSelectors(one) !== null, {
   error: `must be ${selectorRule}`,
 });
 export const grants = strict(
-  Object.fromEntries(accessRights.map((right) => [right, listOf(selector, 0, grantsPerToken).optional()])),
+  Object.fromEntries(
+    accessRights.map((right) => [
+      right,
+      listOf(selector, 0, grantsPerToken)
+        .optional()
+        .describe(`The resources on which it grants \`${right}\`.`),
+    ]),
+  ),
 ).describe(
   "For each right, the resources that it covers: `[NAMESPACE/]KIND[:PREFIX]`, or `[NAMESPACE/]KIND=NAME`.",
 );
@@ -44,11 +51,11 @@ const sha256 = pattern(/^[0-9a-f]{64}$/, "must be 64 lower-case hexadecimal digi
   );
 
 const newToken = strict({
-  name,
+  name: name.describe("The name of the token."),
   grants,
   lifetimeMs: lifetimeMs.optional().describe("After this time it expires. By default it never does."),
   sha256,
-}).meta({ id: "NewToken" });
+}).meta({ id: "TokenRequest" });
 
 const rotation = strict({
   overlapMs: integer(0, tokenMsMax, "milliseconds")
@@ -166,9 +173,7 @@ export const removeToken: Endpoint = write({
   summary: "Revoke a token. Its watches and connections end. What it has stored stays.",
   params: { name },
   body: noBody,
-  responses: [
-    { status: 200, description: "The token is revoked.", schema: z.strictObject({ name: z.string() }) },
-  ],
+  responses: [{ status: 200, description: "The token is revoked.", schema: token.pick({ name: true }) }],
   errors: ["not_found", "conflict"],
   handle: async ({ caller, params, write: submit }) => {
     mustNotBeOnlyInFile(caller, params.name);

@@ -33,20 +33,22 @@ const probeFields = {
     .optional()
     .describe("For `http`. They are never shown."),
   grpcService: text(pathChars).optional().describe("For `grpc`. Default: the server as a whole."),
-  tls: flag.default(false),
+  tls: flag.default(false).describe("Whether the probe uses TLS."),
   serverName: text(registryLimits.hostChars)
     .optional()
     .describe("With `tls`. Default: the host of the instance."),
   skipVerify: flag.optional().describe("With `tls`: accept any certificate."),
-  intervalMs: integer(
-    registryLimits.checkIntervalMsMin,
-    registryLimits.checkIntervalMsMax,
-    "milliseconds",
-  ).default(probeDefaults.intervalMs),
-  timeoutMs: integer(1, registryLimits.checkTimeoutMsMax, "milliseconds").default(probeDefaults.timeoutMs),
-  successesBeforePassing: threshold.default(1),
-  failuresBeforeWarning: threshold.optional().describe("Default: `failuresBeforeCritical`."),
-  failuresBeforeCritical: threshold.default(1),
+  intervalMs: integer(registryLimits.checkIntervalMsMin, registryLimits.checkIntervalMsMax, "milliseconds")
+    .default(probeDefaults.intervalMs)
+    .describe("The time between two probes."),
+  timeoutMs: integer(1, registryLimits.checkTimeoutMsMax, "milliseconds")
+    .default(probeDefaults.timeoutMs)
+    .describe("A probe fails after this time."),
+  successesBeforePassing: threshold.default(1).describe("Successes in a row until the check passes."),
+  failuresBeforeWarning: threshold
+    .optional()
+    .describe("Failures in a row until the check warns. Default: `failuresBeforeCritical`."),
+  failuresBeforeCritical: threshold.default(1).describe("Failures in a row until the check is critical."),
   deregisterAfterMs: integer(1_000, registryLimits.checkTimeMsMax, "milliseconds")
     .optional()
     .describe("The instance is removed when the check has been critical for so long. Default: never."),
@@ -57,7 +59,8 @@ type GivenProbe = z.output<z.ZodObject<typeof probeFields>>;
 function refuseIdleFields(given: GivenProbe, context: z.RefinementCtx): void {
   const conditions = [
     ["path", given.kind === "http", "kind is http"],
-    ["headers", given.kind === "http", "kind is http"],
+    // A generated Java client sends an empty map for every kind.
+    ["headers", given.kind === "http" || Object.keys(given.headers ?? {}).length === 0, "kind is http"],
     ["grpcService", given.kind === "grpc", "kind is grpc"],
     ["serverName", given.tls, "tls is true"],
     ["skipVerify", given.tls, "tls is true"],

@@ -28,6 +28,9 @@ import {
 } from "../../../serving/input/schema-parts.ts";
 import { monitoring, serviceCheck, toProbe } from "./checks.ts";
 
+const incarnation = counter.describe("Refuse with `superseded` if a newer registration holds the id.");
+const ifRevision = counter.describe("Only if the instance has this revision.");
+
 export const instanceRegistration = strict({
   ...declaration,
   ...monitoring,
@@ -39,21 +42,28 @@ export const instancePatch = strict(changes).meta({
   id: "InstancePatch",
 });
 export const renewal = strict({
-  incarnation: counter.optional(),
+  incarnation: incarnation.optional(),
   status: status.optional(),
   load: load.optional(),
 }).meta({
   id: "Renewal",
 });
 
-const key = { namespace: namespaceParameter, service: serviceName, id: serviceName };
+const key = {
+  namespace: namespaceParameter,
+  service: serviceName.describe("The name of the service."),
+  id: serviceName.describe("The id of the instance."),
+};
+
+const op = <Name extends string>(name: Name) =>
+  z.literal(name).describe("The kind of operation. `register` needs `host` and `port`.");
 
 export const renewals = strict({
   renewals: listOf(
-    strict({ ...key, incarnation: counter.optional(), load: load.optional() }),
+    strict({ ...key, incarnation: incarnation.optional(), load: load.optional() }),
     0,
     registryLimits.renewalsPerRequest,
-  ),
+  ).describe("The instances to renew."),
 }).meta({ id: "Renewals" });
 
 export const batch = strict({
@@ -62,26 +72,29 @@ export const batch = strict({
       "op",
       [
         strict({
-          op: z.literal("register"),
+          op: op("register"),
           ...key,
           ...declaration,
           ...monitoring,
           session: session.optional(),
-          ifAbsent: z.boolean({ error: "must be true or false" }).default(false),
-          ifRevision: counter.optional(),
+          ifAbsent: z
+            .boolean({ error: "must be true or false" })
+            .default(false)
+            .describe("Only if the id is free."),
+          ifRevision: ifRevision.optional(),
         }),
         strict({
-          op: z.literal("patch"),
+          op: op("patch"),
           ...key,
           ...changes,
-          incarnation: counter.optional(),
-          ifRevision: counter.optional(),
+          incarnation: incarnation.optional(),
+          ifRevision: ifRevision.optional(),
         }),
-        strict({ op: z.literal("deregister"), ...key, incarnation: counter.optional() }),
+        strict({ op: op("deregister"), ...key, incarnation: incarnation.optional() }),
         strict({
-          op: z.literal("renew"),
+          op: op("renew"),
           ...key,
-          incarnation: counter.optional(),
+          incarnation: incarnation.optional(),
           status: status.optional(),
         }),
       ],
@@ -94,14 +107,14 @@ export const batch = strict({
     ),
     0,
     registryLimits.operationsPerBatch,
-  ),
+  ).describe("Applied in order. An operation that fails does not stop the others."),
 }).meta({ id: "Batch" });
 
 export const override = strict({
   weight: weight.optional(),
   tags: tags.optional(),
   status: status.optional(),
-  reason: text(registryLimits.reasonChars),
+  reason: text(registryLimits.reasonChars).describe("Why you set it. Others see this on the instance."),
   endsInMs: integer(1, registryLimits.overrideEndsInMsMax, "milliseconds")
     .optional()
     .describe("The override ends after this time. Without it, it stays until it is removed."),
@@ -109,13 +122,13 @@ export const override = strict({
   .refine(({ weight, tags, status }) => weight !== undefined || tags !== undefined || status !== undefined, {
     error: "must set at least one of weight, tags and status",
   })
-  .meta({
-    id: "Override",
-  });
+  .meta({ id: "OverrideRequest" });
 
 export const drainRequest = strict({
-  reason: text(registryLimits.reasonChars).optional(),
-  waitMs: integer(0, timeouts.writeMsMax, "milliseconds").default(timeouts.writeMsDefault),
+  reason: text(registryLimits.reasonChars).optional().describe("Shown as the instance's `statusReason`."),
+  waitMs: integer(0, timeouts.writeMsMax, "milliseconds")
+    .default(timeouts.writeMsDefault)
+    .describe("The longest wait for consumers to get the change."),
   waitForPolls: z
     .boolean()
     .default(false)
@@ -123,7 +136,11 @@ export const drainRequest = strict({
 }).meta({ id: "DrainRequest" });
 
 export const presence = strict({
-  instances: listOf(strict({ ...key, incarnation: counter }), 1, registryLimits.operationsPerBatch),
+  instances: listOf(
+    strict({ ...key, incarnation: counter.describe("From the response to its registration.") }),
+    1,
+    registryLimits.operationsPerBatch,
+  ).describe("The instances that this connection keeps registered."),
   lingerMs: integer(0, registryLimits.lingerMsMax, "milliseconds")
     .default(2_000)
     .describe(
@@ -156,18 +173,26 @@ export const release = strict({
 });
 
 export const settingsChange = strict({
-  protectionMinInstances: integer(0, registryLimits.protectionMinInstancesMax).optional(),
-  protectionMaxExpiredPercent: integer(0, 100).optional(),
+  protectionMinInstances: integer(0, registryLimits.protectionMinInstancesMax)
+    .optional()
+    .describe("Protection applies to services with at least this many instances."),
+  protectionMaxExpiredPercent: integer(0, 100)
+    .optional()
+    .describe("At most this share of a service may expire within a window. 100 turns protection off."),
   protectionWindowMs: integer(
     registryLimits.protectionWindowMsMin,
     registryLimits.protectionWindowMsMax,
     "milliseconds",
-  ).optional(),
+  )
+    .optional()
+    .describe("The window in which protection counts expiries."),
   protectionHoldMs: integer(
     registryLimits.protectionHoldMsMin,
     registryLimits.protectionHoldMsMax,
     "milliseconds",
-  ).optional(),
+  )
+    .optional()
+    .describe("How long protection keeps an overdue instance."),
   trafficSplit: trafficSplit.optional(),
   check: serviceCheck
     .nullable()
@@ -177,10 +202,16 @@ export const settingsChange = strict({
     ),
 }).meta({ id: "SettingsChange" });
 
-export const newMember = strict({ id: name, peerUrl: memberUrl, clientUrl: memberUrl }).meta({
+export const newMember = strict({
+  id: name.describe("The `--id` of the new member."),
+  peerUrl: memberUrl.describe("Where the other members reach it."),
+  clientUrl: memberUrl.describe("Where clients reach it."),
+}).meta({
   id: "NewMember",
 });
-export const leadership = strict({ to: name.optional() }).meta({ id: "LeadershipTransfer" });
+export const leadership = strict({
+  to: name.optional().describe("The id of the new leader. Default: the voter with the most complete log."),
+}).meta({ id: "LeadershipTransfer" });
 
 /** What `order=` may be. */
 export const order = oneOf(orders);

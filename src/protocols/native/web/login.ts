@@ -13,16 +13,16 @@ export const newSignIn = strict({
   redirectUrl: text(2_048).describe(
     "One of the issuer's `consoleUrls`, or `http://127.0.0.1:PORT/callback`.",
   ),
-}).meta({ id: "NewSignIn" });
+}).meta({ id: "SignInRequest" });
 
 /** Only the size of the body bounds it. As an error, `text` would quote the secret. */
 const secret = z.string({ error: "must be a string" });
 
 const finishedSignIn = strict({
   ...newSignIn.shape,
-  state: secret,
-  nonce: secret,
-  verifier: secret,
+  state: secret.describe("From `pending`."),
+  nonce: secret.describe("From `pending`."),
+  verifier: secret.describe("From `pending`."),
   response: secret.describe("The query with which the issuer has sent the browser back."),
 });
 

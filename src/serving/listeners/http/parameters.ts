@@ -100,14 +100,16 @@ export const filterParameters = {
   tag: repeatable(text(registryLimits.tagChars), registryLimits.tags)
     .optional()
     .describe("An instance must have all tags given."),
-  version: text(registryLimits.versionChars).optional(),
-  zone: text(registryLimits.zoneChars).optional(),
+  version: text(registryLimits.versionChars).optional().describe("An instance must have this version."),
+  zone: text(registryLimits.zoneChars).optional().describe("An instance must be in this zone."),
   [metaParameter]: repeatable(
     z.tuple([text(registryLimits.metadataKeyChars), text(registryLimits.metadataValueChars, 0)]),
     registryLimits.metadataPairs,
   )
     .optional()
-    .describe("An instance must have this metadata. Written `meta.KEY=VALUE`."),
+    .describe(
+      "An instance must have this metadata. Written `meta.KEY=VALUE`. In a generated client, pass a map from `meta.KEY` to the value.",
+    ),
   limit: integerParameter(1, 100_000).optional().describe("The maximum number of instances to return."),
 };
 
