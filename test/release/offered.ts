@@ -27,7 +27,7 @@ export async function offered(): Promise<readonly string[]> {
 interface Schema {
   readonly $ref?: string;
   readonly type?: string;
-  readonly const?: unknown;
+  readonly const?: string | number;
   readonly "x-rollcall-const"?: boolean;
   readonly propertyNames?: { readonly pattern?: string };
   readonly enum?: readonly unknown[];
