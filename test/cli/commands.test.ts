@@ -229,6 +229,32 @@ test("renew gives an instance its whole TTL again, and fails for one that is gon
   });
 });
 
+test("renew does not say that a permanent instance will expire", async () => {
+  const { url } = await servedMember();
+  await rollcall("register", "db", "main", ...address, "--permanent", "-s", url);
+  expect(await rollcall("renew", "db/main", "-s", url)).toMatchObject({
+    status: 0,
+    printed: "db/main is permanent, and needs no renewal.\n",
+  });
+});
+
+test("renew needs the right write, and not the right read", async () => {
+  const tokens = (["read", "write"] as const).map((right): AccessToken => ({
+    name: right,
+    sha256: createHash("sha256").update(right).digest(),
+    rights: [right],
+    namespace: null,
+    servicePrefix: null,
+  }));
+  const { url } = await servedMember({ tokens });
+  await rollcall("register", "web", "a1", ...address, "--ttl", "10m", "--token", "write", "-s", url);
+  expect(await rollcall("renew", "web/a1", "--token", "write", "-s", url)).toMatchObject({
+    status: 0,
+    printed: "web/a1 renewed for 10m.\n",
+  });
+  expect(await rollcall("renew", "web/a1", "--token", "read", "-s", url)).toMatchObject({ status: 7 });
+});
+
 test("who deregisters a living instance is told that it comes back, and what to do instead", async () => {
   const { url } = await servedMember();
   await rollcall("register", "web", "a1", ...address, "-s", url);

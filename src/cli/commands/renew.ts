@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { isPermanent } from "../../api/diagnosis/service.ts";
 import type { Json } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -19,12 +20,21 @@ export function define(command: Command): void {
       const written = writeInstance(name);
       const response = await api.write<Json<"renewed">>("POST", `${instancePath(name)}/renew`);
       // Read afterwards, because only then has the member certainly caught up with the registration.
-      if ((await existingInstance(api, name)).heartbeats === false)
+      const instance = await existingInstance(api, name).catch((error: unknown) => {
+        // The lease is renewed, even if the token may only write.
+        if (error instanceof CommandFailure && error.exitCode === exitCodes.unauthorized) return null;
+        throw error;
+      });
+      if (instance?.heartbeats === false)
         throw new CommandFailure(
           exitCodes.conflict,
           `${written} has no lease to renew. It stays until it is deregistered.`,
         );
-      context.printDone(`${written} renewed for ${timeInWords(response.ttlMs)}.`, response, [written]);
+      const words =
+        instance !== null && isPermanent(instance)
+          ? `${written} is permanent, and needs no renewal.`
+          : `${written} renewed for ${timeInWords(response.ttlMs)}.`;
+      context.printDone(words, response, [written]);
     });
 }
 
