@@ -94,6 +94,8 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Renewals in a request": count(registry.renewalsPerRequest),
     "Timeout of a write": time(timeouts.writeMsMax),
     "Wait of a blocking query": time(timeouts.waitMsMax),
+    "Connections to one member": `${count(connectionLimits.connectionsMax)} with the default of \`--watches-max\`; fewer if [open files](operations.md#size) are scarce`,
+    "Presence connections to one member": `${count(defaultPresenceLimits.sessionsMax)}; fewer if open files are scarce`,
   },
   Retention: {
     "Changes from which a watch resumes": `the latest ${count(eventLimits.kept)}, or ${size(eventLimits.bytes)}`,
