@@ -44,9 +44,7 @@ export function HistoryPage({ app }: { readonly app: App }) {
       </div>
       {known !== null && found.length === 0 && (
         <p class="more quiet">
-          {choice === "removals" && route.search === ""
-            ? "No instance was removed."
-            : "No such events are known."}{" "}
+          {choice === "removals" && route.search === "" ? "No instance was removed." : "No events match."}{" "}
           {choice === "removals" && (
             <button class="link" onClick={() => choose("")}>
               Show all events

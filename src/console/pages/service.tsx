@@ -162,7 +162,7 @@ const eventsShown = 30;
 
 function History({ events }: { readonly events: readonly HistoryEventJson[] }) {
   const [isWhole, setWhole] = useState(false);
-  if (events.length === 0) return <p class="more quiet">No such events are known.</p>;
+  if (events.length === 0) return <p class="more quiet">No events are recorded.</p>;
   return (
     <>
       <ol class="plain">
