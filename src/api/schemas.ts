@@ -302,11 +302,13 @@ export const batchResults = z
   .strictObject({
     results: z
       .array(
+        // A generated client takes the first alternative whose required fields are present, and Go tries them by name.
+        // So an alternative must precede those with a subset of its fields, both here and in the alphabet.
         z.union([
           registered.extend(itemStatus).meta({ id: "BatchRegistered" }),
           renewed.extend(itemStatus).meta({ id: "BatchRenewed" }),
-          changedInstance.extend(itemStatus).meta({ id: "BatchChanged" }),
-          deregistered.extend(itemStatus).meta({ id: "BatchDeregistered" }),
+          changedInstance.extend(itemStatus).meta({ id: "BatchRegistrationChanged" }),
+          deregistered.extend(itemStatus).meta({ id: "BatchRegistrationRemoved" }),
           problem
             .omit({ requestId: true, errors: true, retryAfterMs: true })
             .extend(itemStatus)

@@ -66,6 +66,8 @@ const releasedNames: Readonly<Record<string, string>> = {
   TokenRequest: "NewToken",
   SignInRequest: "NewSignIn",
   AnonymousGrantsRequest: "NewAnonymousGrants",
+  BatchRegistrationChanged: "BatchChanged",
+  BatchRegistrationRemoved: "BatchDeregistered",
 };
 
 function nameOf(reference: string): string {

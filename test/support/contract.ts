@@ -1,6 +1,6 @@
 /**
  * Checks the answers of real members against their OpenAPI document: the status must be documented, and the
- * body must fit its schema.
+ * body must fit its schema. The document allows further fields for later releases, but this release must send none.
  */
 
 import { z } from "zod";
@@ -116,6 +116,7 @@ export class Contract {
   #schema(schema: object): z.ZodType {
     const text = JSON.stringify({ ...schema, $defs: this.#document.components.schemas })
       .replaceAll('"#/components/schemas/', '"#/$defs/')
+      .replaceAll('"additionalProperties":true', '"additionalProperties":false')
       .replaceAll('"x-rollcall-const":', '"const":');
     const key = JSON.stringify(schema);
     const known = this.#schemas.get(key);

@@ -1,9 +1,13 @@
 // Clients that OpenAPI Generator makes from /openapi.json with its default settings. The programs beside this file use
 // them, and all print the same lines.
 
+import { once } from "node:events";
 import { cpSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { json } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
 import type { Json } from "../../../src/api/types.ts";
 import { steadyLeader, TestCluster } from "../../support/cluster.ts";
 import { rollcall } from "../../support/command.ts";
@@ -51,9 +55,9 @@ test.for(languages)("the generated client for $name", async (language, context) 
   await run(folder, language.build);
 
   /** Returns the incarnation that the program has registered. */
-  const useClient = async (member: MemberProcess, id: string): Promise<number> => {
+  const useClient = async (member: MemberProcess, url: string, id: string): Promise<number> => {
     await registerHeld(cluster, member);
-    const output = await run(folder, `TOKEN=provider ${language.start} ${member.clientUrl} ${id}`);
+    const output = await run(folder, `TOKEN=provider ${language.start} ${url} ${id}`);
     const path = `${instances}/${id}`;
     const { incarnation } = (await cluster.request<Json<"singleInstance">>(member, "GET", path)).body
       .instance;
@@ -61,6 +65,7 @@ test.for(languages)("the generated client for $name", async (language, context) 
       `registered ${incarnation}`,
       `renewed ${incarnation}`,
       `renewed in a list ${incarnation} not_registered`,
+      "batch registered changed renewed removed not_registered",
       `filtered ${id}`,
       "checked heartbeats=false check=http",
       "consul protocol=consul heartbeats=false check=ttl",
@@ -76,9 +81,40 @@ test.for(languages)("the generated client for $name", async (language, context) 
   };
 
   await registerEveryKind(cluster, consulPort);
-  await useClient(first, "x-before");
-  expect(await useClient(await restore(cluster, tokens), "x-after")).toBeGreaterThan(2 ** 32);
+  await useClient(first, first.clientUrl, "x-before");
+  await useClient(first, await addFields(first), "x-later");
+  const restored = await restore(cluster, tokens);
+  expect(await useClient(restored, restored.clientUrl, "x-after")).toBeGreaterThan(2 ** 32);
 });
+
+/** Starts a proxy that adds fields to every object of a response, as a later release may. Returns its URL. */
+async function addFields(member: MemberProcess): Promise<string> {
+  const later = { laterText: "a", laterNull: null, laterObject: { list: [1] } };
+  const maps = new Set(["metadata", "trafficSplit"]);
+  const extend = (key: string, value: unknown): unknown =>
+    typeof value !== "object" || value === null || Array.isArray(value) || maps.has(key)
+      ? value
+      : { ...value, ...later };
+
+  const proxy = createServer((request, response) => {
+    const forward = async (): Promise<void> => {
+      const { method = "GET", url = "/", headers } = request;
+      const answer = await fetch(member.clientUrl + url, {
+        method,
+        headers: { authorization: headers.authorization ?? "", "content-type": "application/json" },
+        ...(method === "GET" ? {} : { body: JSON.stringify(await json(request)) }),
+      });
+      const body = JSON.stringify(JSON.parse(await answer.text(), extend));
+      response
+        .writeHead(answer.status, { "content-type": answer.headers.get("content-type") ?? "" })
+        .end(body);
+    };
+    forward().catch((error: unknown) => response.writeHead(502).end(String(error)));
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void proxy.close());
+  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
 
 /** Returns what the script has printed. */
 async function run(folder: string, script: string): Promise<string> {

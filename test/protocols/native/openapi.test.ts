@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { endpoints, pathsOf, storeEndpoints } from "../../../src/protocols/native/endpoints.ts";
 import { openApiDocument } from "../../../src/protocols/native/docs/openapi.ts";
 import { finish } from "../../../src/base/lib/steps.ts";
+import { Contract } from "../../support/contract.ts";
 import { serve } from "./harness.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- a document to look into
@@ -98,6 +99,8 @@ interface Part {
   readonly type?: unknown;
   readonly format?: string;
   readonly maximum?: number;
+  readonly properties?: object;
+  readonly additionalProperties?: unknown;
 }
 
 /** Every object in `value`, with its place. */
@@ -121,6 +124,32 @@ test("every field and every parameter has a meaning", () => {
       ({ description, $ref = "" }, place) => isField(place) && !(description ?? parts.get($ref)?.description),
     ),
   ).toEqual([]);
+});
+
+/** The `additionalProperties` of every object with fields that `places` have or refer to. */
+function furtherFieldsIn(places: RegExp): Set<unknown> {
+  const reached = new Set([...parts].filter(([place]) => places.test(place)).map(([, part]) => part));
+  for (const { $ref } of reached)
+    if ($ref !== undefined) for (const [, part] of partsOf(parts.get($ref))) reached.add(part);
+  const objects = [...reached].filter((part) => part.type === "object" && part.properties !== undefined);
+  return new Set(objects.map((part) => part.additionalProperties));
+}
+
+test("responses may have further fields, and requests may not", () => {
+  expect(furtherFieldsIn(/\/responses\//)).toEqual(new Set([true]));
+  expect(furtherFieldsIn(/\/requestBody\//)).toEqual(new Set([false]));
+});
+
+test("the tests of the contract refuse a field that is not documented", async () => {
+  const { get } = await serve();
+  const { json, headers } = await get("/v1/services");
+  const check = (body: object) => (): void =>
+    new Contract(document).check(
+      { method: "GET", path: "/v1/services" },
+      { status: 200, headers: new Headers(headers as Record<string, string>), body },
+    );
+  expect(check(json)).not.toThrow();
+  expect(check({ ...json, undocumented: 1 })).toThrow("undocumented");
 });
 
 test("every watch event has a name", () => {

@@ -321,6 +321,7 @@ class Components {
       if (typeof part === "object" && part !== null) {
         adaptToGenerators(part as Json);
         liftDescription(part as Json);
+        if (io === "output") allowFurtherFields(part as Json);
       }
       return part;
     }) as Json;
@@ -346,6 +347,11 @@ function adaptToGenerators(schema: z.core.JSONSchema.BaseSchema): void {
   // Python's regular expressions have no Unicode categories.
   if (typeof schema.pattern === "string")
     schema.pattern = schema.pattern.replace("\\p{Cc}\\p{Zl}\\p{Zp}", "\\x00-\\x1f\\x7f-\\x9f\\u2028\\u2029");
+}
+
+/** A later release may add fields to a response. Generated Java and Go clients refuse them unless this says `true`. */
+function allowFurtherFields(schema: z.core.JSONSchema.BaseSchema): void {
+  if (schema.additionalProperties === false) schema.additionalProperties = true;
 }
 
 /** zod leaves the description of a nullable field on its first alternative, where no generator looks. */

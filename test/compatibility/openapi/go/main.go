@@ -36,6 +36,19 @@ func main() {
 	results := must(client.RenewalsAPI.RenewInstances(ctx).Renewals(*renewals).Execute()).Results
 	fmt.Println("renewed in a list", results[0].RenewalResultsResultsInnerOneOf.Incarnation, results[1].RenewalResultsResultsInnerOneOf1.Code)
 
+	batch := api.NewBatch([]api.BatchOperationsInner{
+		{BatchOperationsInnerOneOf: api.NewBatchOperationsInnerOneOf("register", "echo-batch", id, "127.0.0.1", 2)},
+		{BatchOperationsInnerOneOf1: &api.BatchOperationsInnerOneOf1{Op: "patch", Service: "echo-batch", Id: id, Port: api.PtrInt32(3)}},
+		{BatchOperationsInnerOneOf3: api.NewBatchOperationsInnerOneOf3("renew", "echo-batch", id)},
+		{BatchOperationsInnerOneOf2: api.NewBatchOperationsInnerOneOf2("deregister", "echo-batch", id)},
+		{BatchOperationsInnerOneOf3: api.NewBatchOperationsInnerOneOf3("renew", "echo-batch", "unknown")},
+	})
+	line := "batch"
+	for _, result := range must(client.BatchAPI.ApplyBatch(ctx).Batch(*batch).Execute()).Results {
+		line += " " + kindOf(result)
+	}
+	fmt.Println(line)
+
 	all := services.DiscoverInstances(ctx, "echo").Status([]string{"any"})
 	for _, instance := range must(all.Meta(map[string]any{"meta.owner": "a&b c"}).Execute()).Instances {
 		fmt.Println("filtered", instance.Id)
@@ -43,6 +56,20 @@ func main() {
 	for _, instance := range must(all.Execute()).Instances {
 		fmt.Println(describe(instance))
 	}
+}
+
+func kindOf(result api.BatchResultsResultsInner) string {
+	switch {
+	case result.BatchRegistered != nil:
+		return "registered"
+	case result.BatchRegistrationChanged != nil:
+		return "changed"
+	case result.BatchRenewed != nil:
+		return "renewed"
+	case result.BatchRegistrationRemoved != nil:
+		return "removed"
+	}
+	return result.BatchFailed.Code
 }
 
 func describe(instance api.Instance) string {

@@ -3,6 +3,7 @@ import java.util.List;
 import java.util.Map;
 import org.openapitools.client.ApiClient;
 import org.openapitools.client.ApiException;
+import org.openapitools.client.api.BatchApi;
 import org.openapitools.client.api.RenewalsApi;
 import org.openapitools.client.api.ServicesApi;
 import org.openapitools.client.model.*;
@@ -35,6 +36,23 @@ public class Main {
     System.out.println("renewed in a list " + results.get(0).getRenewalResultsResultsInnerOneOf().getIncarnation()
         + " " + results.get(1).getRenewalResultsResultsInnerOneOf1().getCode());
 
+    var batch = new Batch().operations(List.of(
+        new BatchOperationsInner(new BatchOperationsInnerOneOf()
+            .op(BatchOperationsInnerOneOf.OpEnum.REGISTER).service("echo-batch").id(id).host("127.0.0.1").port(2)),
+        new BatchOperationsInner(new BatchOperationsInnerOneOf1()
+            .op(BatchOperationsInnerOneOf1.OpEnum.PATCH).service("echo-batch").id(id).port(3)),
+        new BatchOperationsInner(new BatchOperationsInnerOneOf3()
+            .op(BatchOperationsInnerOneOf3.OpEnum.RENEW).service("echo-batch").id(id)),
+        new BatchOperationsInner(new BatchOperationsInnerOneOf2()
+            .op(BatchOperationsInnerOneOf2.OpEnum.DEREGISTER).service("echo-batch").id(id)),
+        new BatchOperationsInner(new BatchOperationsInnerOneOf3()
+            .op(BatchOperationsInnerOneOf3.OpEnum.RENEW).service("echo-batch").id("unknown"))));
+    String line = "batch";
+    for (var result : new BatchApi(client).applyBatch(batch, null, null).getResults()) {
+      line += " " + kindOf(result.getActualInstance());
+    }
+    System.out.println(line);
+
     for (var instance : discover(services, Map.of("meta.owner", "a&b c"))) {
       System.out.println("filtered " + instance.getId());
     }
@@ -46,6 +64,14 @@ public class Main {
         .discoverInstances(
             "echo", List.of("any"), null, null, null, meta, null, null, null, null, null, null, null, null, null)
         .getInstances();
+  }
+
+  static String kindOf(Object result) {
+    if (result instanceof BatchRegistered) return "registered";
+    if (result instanceof BatchRegistrationChanged) return "changed";
+    if (result instanceof BatchRenewed) return "renewed";
+    if (result instanceof BatchRegistrationRemoved) return "removed";
+    return ((BatchFailed) result).getCode().toString();
   }
 
   static String describe(Instance instance) {

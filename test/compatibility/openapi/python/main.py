@@ -25,6 +25,23 @@ renewals = [api.RenewalsRenewalsInner(service="echo", id=one) for one in (own_id
 renewed, refused = api.RenewalsApi(client).renew_instances(api.Renewals(renewals=renewals)).results
 print("renewed in a list", renewed.actual_instance.incarnation, refused.actual_instance.code)
 
+operations = [
+    api.BatchOperationsInnerOneOf(op="register", service="echo-batch", id=own_id, host="127.0.0.1", port=2),
+    api.BatchOperationsInnerOneOf1(op="patch", service="echo-batch", id=own_id, port=3),
+    api.BatchOperationsInnerOneOf3(op="renew", service="echo-batch", id=own_id),
+    api.BatchOperationsInnerOneOf2(op="deregister", service="echo-batch", id=own_id),
+    api.BatchOperationsInnerOneOf3(op="renew", service="echo-batch", id="unknown"),
+]
+kinds = {
+    api.BatchRegistered: "registered",
+    api.BatchRegistrationChanged: "changed",
+    api.BatchRenewed: "renewed",
+    api.BatchRegistrationRemoved: "removed",
+}
+batch = api.Batch(operations=[api.BatchOperationsInner(one) for one in operations])
+results = [one.actual_instance for one in api.BatchApi(client).apply_batch(batch).results]
+print("batch", *(kinds.get(type(result)) or result.code for result in results))
+
 for instance in services.discover_instances("echo", status=["any"], meta={"meta.owner": "a&b c"}).instances:
     print("filtered", instance.id)
 
