@@ -47,6 +47,7 @@ test("/docs has every endpoint, runs no script and loads nothing from elsewhere"
   for (const { id, path, method } of endpoints) {
     expect(text).toContain(`<section id="${id}"><h3><b>${method}</b> ${path}</h3>`);
   }
+  expect(text).toContain("needs the right <code>write</code>.");
   expect(text).not.toMatch(/<script|<img|<iframe|\son\w+=|\sstyle=/i);
   const links = [...text.matchAll(/\s(?:href|src)="([^"]*)"/g)].map(([, link = ""]) => link);
   const places = links.filter((link) => link.startsWith("#"));

@@ -48,7 +48,7 @@ function guideParts(): string[] {
 function section(call: DocumentedCall): string {
   return (
     `<section id="${call.id}"><h3><b>${call.method}</b> ${escapeHtml(call.path)}</h3><p>${withCode(call.summary)}</p>` +
-    `<p class="policy">${call.access}</p>` +
+    `<p class="policy">${withCode(call.access)}</p>` +
     table(["Parameter", "In", "Meaning"], call.parameters) +
     table(["Field of the body", "Meaning"], call.fields) +
     `<pre class="call">${escapeHtml(call.command)}</pre>` +
