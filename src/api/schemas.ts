@@ -459,10 +459,12 @@ export const caller = z
   })
   .meta({ id: "Caller" });
 
-const slowest = z
-  .number()
-  .nullable()
-  .describe("The 99th percentile, in milliseconds. Null if there was none.");
+const slowest = (what: string) =>
+  z
+    .number()
+    .nullable()
+    .describe(`The 99th percentile of the time that ${what} took. Null if this step had none.`);
+
 export const activity = z
   .strictObject({
     stepMs: ms.describe("The length of a step."),
@@ -473,8 +475,8 @@ export const activity = z
           renewals: z.int().describe("Renewals in this step."),
           expiries: z.int().describe("Instances that expired in this step."),
           requests: z.int().describe("Requests in this step."),
-          requestMs: slowest,
-          commitMs: slowest,
+          requestMs: slowest("requests"),
+          commitMs: slowest("commits"),
         }),
       )
       .describe("The oldest first. The present step is not included."),
@@ -790,7 +792,7 @@ export const anonymousGrants = z
   .meta({ id: "AnonymousGrants" });
 
 const openAccess = z.strictObject({
-  clients: z.int().describe("How many such clients the members remember."),
+  clients: z.int().describe("The number of these clients that the members remember."),
   connected: z.int().describe("How many of them have a stream or a connection open."),
   noneSince: z.iso
     .datetime()
@@ -862,7 +864,7 @@ export const clientList = z
               addresses: z.array(z.string()).describe("The clients that use it."),
             }),
           )
-          .describe("Those that clients still use."),
+          .describe("The secrets and certificates that clients still use."),
         completeInMs: z
           .int()
           .nullable()
@@ -902,11 +904,11 @@ export const quota = z
   .strictObject({
     scope: z.enum(["namespace", "token"]).describe("Whether it limits a namespace or a token."),
     name: z.string().describe("The name of the namespace or the token."),
-    instances: z.int().nullable().describe("The most instances. Null for no limit."),
+    instances: z.int().nullable().describe("The maximum number of instances. Null for no limit."),
     bytes: z
       .int()
       .nullable()
-      .describe("The most bytes of instances, keys and configurations together. Null for no limit."),
+      .describe("The maximum bytes of instances, keys and configurations together. Null for no limit."),
     used: z
       .strictObject({
         instances: z.int().describe("The number of instances."),
@@ -934,8 +936,8 @@ const shares = z.array(
 
 export const usage = z
   .strictObject({
-    instanceBytes: bytes,
-    keyBytes: bytes,
+    instanceBytes: bytes.describe("The approximate memory that all instances take."),
+    keyBytes: bytes.describe("The approximate memory that all keys take."),
     historyBytes: bytes.describe("The approximate memory that the histories of all services take."),
     namespaces: z.array(account).describe("With their instances and configurations."),
     tokens: z
