@@ -49,8 +49,14 @@ const usage = `To try the examples, start a cluster with \`rollcall dev\`, and r
 the \`revision\` that it got.
 
 Every member also serves this page at \`/docs\`, with the statuses of each call. From its \`/openapi.json\`, OpenAPI Generator
-makes clients for Java, Go and Python with its default settings. In Java, \`tags\` of an override and \`trafficSplit\` of the
-settings begin empty, and sending them empty clears them. Set them to \`null\` to leave them out.`;
+makes clients for Java, Go and Python with its default settings. They accept fields that a later release adds. Their limits:
+
+- They wait for the end of a response, so they cannot follow a watch or keep a presence. Use a
+  [blocking query](#waiting-for-changes) and renewals instead.
+- The Java and Python clients refuse an unknown value of an enumeration, such as a new error code in the results of a batch.
+  Generate them again when you upgrade Rollcall.
+- In Java, \`tags\` of an override and \`trafficSplit\` of the settings begin empty, and sending them empty clears them. Set them
+  to \`null\` to leave them out.`;
 
 function section(call: DocumentedCall, all: readonly DocumentedCall[]): string {
   const isGeneral = ([name = ""]: readonly string[]): boolean => general.has(name);
