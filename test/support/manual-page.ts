@@ -40,10 +40,10 @@ export interface PageRun {
   run(command: string): Promise<string>;
 }
 
-/** Members that the page has started still run when this returns. `heading`: only from this line on. */
+/** Members that the page has started still run when this returns. `heading`: only this section. */
 export async function runPage(name: string, heading = ""): Promise<PageRun> {
   const whole = readFileSync(join(root, "src/manual", name), "utf8");
-  const page = whole.slice(whole.indexOf(heading));
+  const page = heading === "" ? whole : whole.split(/^(?=## )/m).find((part) => part.startsWith(heading))!;
   const { context } = TestRunner.getCurrentTest()!;
   if (page.includes("curl ")) needs(context, "curl");
   if (page.includes("age-keygen")) needs(context, "age", "age-keygen");
