@@ -51,12 +51,15 @@ export class Garbage {
   readonly #process: typeof ownProcess;
   #busyMs = 0;
   #calmTicks = 0;
-  #hasStarted = false;
+  /** Whether the garbage of loading the state has yet to be judged. */
+  #mayHaveStartGarbage: boolean;
   /** The resident memory from which a full collection is worth its cost. */
   #collectAtBytes = firstCollectAtBytes;
 
-  constructor(member: RunningMember, process = ownProcess) {
+  /** `isNew`: the member had no state to load. */
+  constructor(member: RunningMember, isNew: boolean, process = ownProcess) {
     this.#member = member;
+    this.#mayHaveStartGarbage = !isNew;
     this.#process = process;
   }
 
@@ -69,8 +72,9 @@ export class Garbage {
     if (isStarting) return;
     const { voters } = status.membership;
     const mayBlock = !isLeader || voters.length === 1;
-    const hasStartGarbage = !this.#hasStarted && this.#process.residentBytes() >= this.#collectAtBytes;
-    this.#hasStarted = true;
+    const hasStartGarbage =
+      this.#mayHaveStartGarbage && this.#process.residentBytes() >= this.#collectAtBytes;
+    this.#mayHaveStartGarbage = false;
     if (hasStartGarbage && mayBlock) return this.#collect();
     if (this.#calmTicks < calm.ticks) return;
     if (this.#process.youngBytes() > largeYoungBytes) this.#process.collectYoung();

@@ -5,10 +5,16 @@ import { collectGarbage } from "../../src/cluster/runtime/memory.ts";
 const [busyMs, calmMs] = [500, 20];
 const longCalm = Array<number>(calm.ticks + shrinkingTicks).fill(calmMs);
 
-function starting({ id = "n1", voters = ["n1", "n2", "n3"], residentBytes = 100e6, isLeader = false }) {
+function starting({
+  id = "n1",
+  voters = ["n1", "n2", "n3"],
+  residentBytes = 100e6,
+  isLeader = false,
+  isNew = false,
+}) {
   const member = { id, isStarting: false, isLeader, status: { membership: { voters } } };
   const own = { busyMs: 0, residentBytes, youngBytes: 0, collections: 0 };
-  const garbage = new Garbage(member, {
+  const garbage = new Garbage(member, isNew, {
     busyMs: () => own.busyMs,
     youngBytes: () => own.youngBytes,
     residentBytes: () => own.residentBytes,
@@ -40,6 +46,12 @@ function grown(bytes: number, options: Parameters<typeof starting>[0] = {}) {
 
 test("a small member is not blocked after its start", () => {
   expect(starting({}).after(...longCalm)).toBe(0);
+});
+
+test("a new member that its first clients have made large is not blocked until it is calm", () => {
+  const { after } = starting({ residentBytes: 500e6, isNew: true });
+  expect(after(busyMs, busyMs)).toBe(0);
+  expect(after(...longCalm)).toBe(1);
 });
 
 test("a busy member collects the garbage of a large state once, when the start is over", () => {
