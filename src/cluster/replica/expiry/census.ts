@@ -90,7 +90,7 @@ export interface NamespaceCount {
 }
 
 export class Census {
-  /** In units of about 1 µs: to read a provider takes three, and to count it one. */
+  /** An estimate in µs: 3 for each provider that is read, and 1 each time that it is counted. */
   work = 0;
   readonly #view: ExpiryView;
   readonly #lost: LostTime;

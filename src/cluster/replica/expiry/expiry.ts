@@ -23,7 +23,7 @@ import { evaluate, type Evaluation } from "./rule.ts";
 /** How often lasting trouble is written to the log. */
 const noteEveryMs = 1_000;
 
-/** The pause between two evaluations while something is held. It grows with their work, to keep that at a fifth of a core. */
+/** The pause between two evaluations while something is held. It grows with their work, so that requests get most of the core. */
 const pause = { msMin: 100, msMax: 2_000, workPerMs: 200 };
 
 export class Expiry {
