@@ -8,6 +8,7 @@ import { waitFor } from "../../../test/support/wait-for.ts";
 import { AgentWire } from "./agent-wire.ts";
 import { residentBytes, startWithGateways, sumOf, toMiB } from "./cluster.ts";
 import { cpuMsOf } from "./rounds.ts";
+import { reportLimit, reportWrong } from "./verdict.ts";
 
 /** This one process opens the connections of all machines. */
 const startEveryMs = 5;
@@ -16,7 +17,7 @@ const deadAfterMsMax = 7_400;
 /** Longer than any hold that the start or the outage causes. */
 const calmMs = 70_000;
 
-export async function agentFleet(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+export async function agentFleet(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const count = Number(options["clients"] ?? 2_000);
   const servicesEach = Number(options["count"] ?? 20);
   const { cluster, ports } = await startWithGateways(["consul"]);
@@ -54,7 +55,11 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
     console.log(
       `all members are killed, and start 10 s later: ${changes} nodes changed, ${repeated} services registered again`,
     );
-    return cores <= coresMax && deadMs < deadAfterMsMax && revived === 0 && changes === 0;
+    if (cores > coresMax) reportLimit(`a member needs over ${coresMax} cores`);
+    if (deadMs > deadAfterMsMax)
+      reportLimit(`a dead node was noticed after over ${inSeconds(deadAfterMsMax)}`);
+    if (revived > 0) reportWrong("living nodes counted as dead");
+    if (changes > 0) reportWrong("the restart of the members changed nodes");
   } finally {
     await Promise.all(agents.map((agent) => agent.kill()));
     await cluster.end();

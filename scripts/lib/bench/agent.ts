@@ -11,13 +11,14 @@ import manifest from "../../../package.json" with { type: "json" };
 import { freePorts } from "../../../test/support/free-ports.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";
 import { startWithGateways } from "./cluster.ts";
+import { reportLimit } from "./verdict.ts";
 
 const project = join(import.meta.dirname, "../../..");
 
 export async function agent({
   count = "20",
   seconds = "120",
-}: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+}: Readonly<Record<string, string | undefined>>): Promise<void> {
   const consul = execFileSync("sh", ["-c", "command -v consul"], { encoding: "utf8" }).trim();
   execFileSync("npm", ["run", "build"], { cwd: project, stdio: "pipe" });
   const folder = mkdtempSync(join(tmpdir(), "rollcall-bench-"));
@@ -66,8 +67,9 @@ export async function agent({
     await allPass();
     console.table({ Consul: theirs, Rollcall: ours });
     const ratio = ours!.pssMiB / theirs!.pssMiB;
-    console.log(`${ratio.toFixed(2)} times Consul's memory. The limits are 2 times, and 1 % of a core.`);
-    return ratio <= 2 && ours!.percentOfCore < 1;
+    console.log(`${ratio.toFixed(2)} times Consul's memory`);
+    if (ratio > 2) reportLimit("the agent needs over twice Consul's memory");
+    if (ours!.percentOfCore > 1) reportLimit("the agent needs over 1 % of a core");
   } finally {
     await Promise.all(children.filter((child) => child.kill("SIGKILL")).map((child) => once(child, "exit")));
     provider.close();

@@ -7,7 +7,7 @@ import { requestRound, watchRound } from "./rounds.ts";
 export async function baseline({
   seconds = "10",
   clients = "32",
-}: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+}: Readonly<Record<string, string | undefined>>): Promise<void> {
   const system = new Rollcall(await BenchCluster.start());
   try {
     console.log(`three members, ${clients} clients, ${seconds} s each`);
@@ -20,7 +20,6 @@ export async function baseline({
         `  ${work.padEnd(10)}${rate}/s  ${latencies.toString()}${failed > 0 ? `  failed ${failed}` : ""}`,
       );
     }
-    return true;
   } finally {
     await system.end();
   }

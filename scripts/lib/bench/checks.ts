@@ -8,6 +8,7 @@ import type { MemberProcess } from "../../../test/support/member-process.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";
 import { BenchCluster, metric, residentBytes, sumOf, toMiB } from "./cluster.ts";
 import { cpuMsOf } from "./rounds.ts";
+import { reportLimit } from "./verdict.ts";
 
 const intervalMs = 10_000;
 const perService = 20;
@@ -17,7 +18,7 @@ const coresMax = 1 / 3;
 /** The instances share this many loopback addresses, because connections to one address would run out of ports. */
 const addresses = 50;
 
-export async function checks(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+export async function checks(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const count = Number(options["count"] ?? 10_000);
   const seconds = Number(options["seconds"] ?? 30);
   let status = 200;
@@ -67,7 +68,11 @@ export async function checks(options: Readonly<Record<string, string | undefined
     const elections = (await sumOf(members, "rollcall_raft_elections_total")) - electionsBefore;
     console.log(`elections: ${elections}`);
     const share = rows.reduce((sum, { perSecond }) => sum + perSecond, 0) / ((1000 * count) / intervalMs);
-    return elections === 0 && share > 0.95 && rows.every(({ cores }) => cores <= coresMax);
+    if (elections > 0) reportLimit("the probes caused an election");
+    if (share < 0.95)
+      reportLimit(`the members ran only ${Math.round(100 * share)} % of the probes that were due`);
+    if (rows.some(({ cores }) => cores > coresMax))
+      reportLimit(`a member needs over ${coresMax.toFixed(2)} cores`);
   } finally {
     await cluster.end();
     for (const server of targets) server.close();

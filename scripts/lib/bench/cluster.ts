@@ -73,6 +73,7 @@ export class BenchCluster {
     const left = this.members.filter(({ isRunning }) => isRunning);
     await Promise.all(left.map((member) => member.kill("SIGKILL")));
     rmSync(this.#folder, { recursive: true, force: true });
+    for (const member of this.members) member.mustNotHaveCrashed();
   }
 }
 

@@ -11,6 +11,7 @@ import { MemberProcess } from "../../../test/support/member-process.ts";
 import { bigMember } from "./big-member.ts";
 import { untilReady } from "./cluster.ts";
 import { Latencies } from "./latencies.ts";
+import { reportLimit } from "./verdict.ts";
 import { encode, Pool } from "./wire-client.ts";
 
 type Options = Readonly<Record<string, string | undefined>>;
@@ -20,7 +21,7 @@ const snapshotMsMax = 20;
 /** The highest acceptable lag during an installation, milliseconds: half of a shortest election timeout. */
 const installMsMax = 150;
 
-export async function snapshotDelay({ seconds = "15", count = "200000" }: Options): Promise<boolean> {
+export async function snapshotDelay({ seconds = "15", count = "200000" }: Options): Promise<void> {
   return withBigMember(Number(count), async (member) => {
     // The first one after a start costs more, and is not part of the measurement.
     await takeSnapshot(member);
@@ -30,13 +31,12 @@ export async function snapshotDelay({ seconds = "15", count = "200000" }: Option
     console.log(`event-loop lag of a member with ${count} instances under steady changes:`);
     console.log(`  without snapshots     ${without.toString()}`);
     console.log(`  with snapshots        ${during.toString()}`);
-    const isWithin = during.percentile(0.999) - without.percentile(0.999) <= snapshotMsMax;
-    console.log(`  the difference of p99.9 is ${isWithin ? "within" : "ABOVE"} ${snapshotMsMax} ms`);
-    return isWithin;
+    if (during.percentile(0.999) - without.percentile(0.999) > snapshotMsMax)
+      reportLimit(`snapshots add over ${snapshotMsMax} ms to the p99.9`);
   });
 }
 
-export async function installDelay({ count = "200000" }: Options): Promise<boolean> {
+export async function installDelay({ count = "200000" }: Options): Promise<void> {
   return withBigMember(Number(count), async (donor, root) => {
     const [port, peerPort = 0] = await freePorts(2);
     const follower = new MemberProcess({
@@ -52,8 +52,8 @@ export async function installDelay({ count = "200000" }: Options): Promise<boole
       const lag = await lagWhile(follower, untilReady([follower], 100_000));
       console.log(`a member that installs a snapshot with ${count} instances:`);
       console.log(`  ready after ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
-      console.log(`  event-loop lag: ${lag.toString()} (limit: ${installMsMax} ms)`);
-      return lag.percentile(1) <= installMsMax;
+      console.log(`  event-loop lag: ${lag.toString()}`);
+      if (lag.percentile(1) > installMsMax) reportLimit(`the lag was over ${installMsMax} ms`);
     } finally {
       await follower.kill();
     }
@@ -62,14 +62,14 @@ export async function installDelay({ count = "200000" }: Options): Promise<boole
 
 async function withBigMember(
   instances: number,
-  measure: (member: MemberProcess, root: string) => Promise<boolean>,
-): Promise<boolean> {
+  measure: (member: MemberProcess, root: string) => Promise<void>,
+): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), "rollcall-bench-"));
   const member = await bigMember({ root, instances });
   member.start();
   try {
     await untilReady([member], 100_000);
-    return await measure(member, root);
+    await measure(member, root);
   } finally {
     await member.kill();
     rmSync(root, { recursive: true, force: true });

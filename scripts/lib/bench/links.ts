@@ -10,6 +10,7 @@ import { Registry } from "../../../src/client/registry.ts";
 import { freePorts } from "../../../test/support/free-ports.ts";
 import { BenchCluster, toMiB } from "./cluster.ts";
 import { cpuMsOf } from "./rounds.ts";
+import { reportLimit, reportWrong } from "./verdict.ts";
 
 const entryPoint = fileURLToPath(new URL("../../../src/cli/main.ts", import.meta.url));
 const limits = { firstCopyMs: 30_000, memoryBytes: 300e6, changeMs: 1_000 };
@@ -20,8 +21,7 @@ export async function links({
   count = "10000",
   seconds = "10",
   requests = "consul,rollcall",
-}: Readonly<Record<string, string | undefined>>): Promise<boolean> {
-  let isWithinLimits = true;
+}: Readonly<Record<string, string | undefined>>): Promise<void> {
   for (const kind of requests.split(",")) {
     const [port] = await freePorts(1);
     const source = await BenchCluster.start({ members: 1, flags: { "consul-listen": `127.0.0.1:${port}` } });
@@ -29,12 +29,11 @@ export async function links({
     const url =
       kind === "consul" ? `consul://127.0.0.1:${port}` : source.members[0]!.clientUrl.replace("http", kind);
     try {
-      if (!(await measure(source, home, url, Number(count), Number(seconds) * 1_000))) isWithinLimits = false;
+      await measure(source, home, url, Number(count), Number(seconds) * 1_000);
     } finally {
       await Promise.all([source.end(), home.end()]);
     }
   }
-  return isWithinLimits;
 }
 
 async function measure(
@@ -43,7 +42,7 @@ async function measure(
   url: string,
   count: number,
   idleMs: number,
-): Promise<boolean> {
+): Promise<void> {
   const serversOf = ({ members }: BenchCluster): string =>
     members.map(({ clientUrl }) => clientUrl).join(",");
   const [there, here] = [source, home].map(
@@ -122,12 +121,11 @@ async function measure(
         `A change arrives after ${Math.round(medianMs)} ms, at worst ${Math.round(longestMs)} ms. ` +
         `Idle: ${idleRevisions} new revisions, ${idlePercent.toFixed(1)} % of a core.`,
     );
-    return (
-      firstCopyMs < limits.firstCopyMs &&
-      memoryBytes < limits.memoryBytes &&
-      longestMs < limits.changeMs &&
-      idleRevisions === 0
-    );
+    if (firstCopyMs > limits.firstCopyMs) reportLimit(`the first copy took over ${limits.firstCopyMs} ms`);
+    if (memoryBytes > limits.memoryBytes)
+      reportLimit(`the link needed over ${toMiB(limits.memoryBytes)} MiB`);
+    if (longestMs > limits.changeMs) reportLimit(`a change took over ${limits.changeMs} ms`);
+    if (idleRevisions > 0) reportWrong("the link wrote although nothing changed");
   } finally {
     if (link.kill("SIGKILL")) await once(link, "exit");
     await Promise.all([there.close(), here.close()]);

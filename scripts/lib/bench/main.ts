@@ -1,6 +1,7 @@
 // What ./scripts/bench runs.
 
 import { parseArgs } from "node:util";
+import { NeverError } from "../../../test/support/wait-for.ts";
 import { agentFleet } from "./agent-fleet.ts";
 import { agent } from "./agent.ts";
 import { baseline } from "./baseline.ts";
@@ -16,12 +17,15 @@ import { fleet, footprint, release, sameClient } from "./same-client.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
 import { turns } from "./turns/turns.ts";
+import { exitStatus, LimitReached, reportLimit, reportWrong } from "./verdict.ts";
 import { watchers } from "./watchers.ts";
 import { xds } from "./xds.ts";
 
 const help = `Usage: ./scripts/bench [NAME] [options]
 
-Measures real members on this machine. Exits with status 1 if a result is outside its limit.
+Measures real members on this machine. A limit that is reached, such as a slow response or a refusal, is a result: its
+line begins with "limit:", and the exit status is 0. The status is 1 for a wrong result, such as a lost change or a crash.
+It is 2 if the benchmark could not be run to its end.
 
   baseline     throughput and latency of registrations, renewals, reads and watches (the default)
                  --seconds N (10)  --clients N (32)
@@ -84,7 +88,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --count INSTANCES (200000)
   --help       this text`;
 
-const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> = {
+const benches: Readonly<Record<string, (options: Options) => Promise<void>>> = {
   baseline,
   agents: agentFleet,
   agent,
@@ -142,8 +146,17 @@ else if (bench === undefined || more.length > 0) {
   console.error(
     `bench: ${positionals.join(" ")} is not one of ${Object.keys(benches).join(", ")}. See --help.`,
   );
-  process.exitCode = 2;
+  process.exitCode = exitStatus.notMeasured;
 } else {
   const { help: _, ...options } = values;
-  process.exitCode = (await bench(options)) ? 0 : 1;
+  try {
+    await bench(options);
+  } catch (error) {
+    if (error instanceof LimitReached) reportLimit(error.message);
+    else if (error instanceof NeverError) reportWrong(error.message);
+    else {
+      console.error("bench: not measured.", error);
+      process.exitCode ??= exitStatus.notMeasured;
+    }
+  }
 }

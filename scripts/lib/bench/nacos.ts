@@ -10,6 +10,7 @@ import { freePortRun } from "../../../test/support/free-ports.ts";
 import { BenchCluster, residentBytes, toMiB } from "./cluster.ts";
 import { checkEveryMs, NacosConnection, requests } from "./nacos-connection.ts";
 import { cpuMsOf } from "./rounds.ts";
+import { reportLimit } from "./verdict.ts";
 
 /** As many clients provide each service, and as many follow it. */
 const perService = 20;
@@ -20,7 +21,7 @@ const changeEveryMs = 100;
 /** While all connect, an overloaded member refuses a few requests. Real clients repeat them. */
 const failedPartMax = 0.001;
 
-export async function nacos(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+export async function nacos(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const count = Number(options["clients"] ?? 10_000);
   const seconds = Number(options["seconds"] ?? 20);
   const port = await freePortRun([0, grpcPortOffset]);
@@ -28,24 +29,24 @@ export async function nacos(options: Readonly<Record<string, string | undefined>
   const flags = { "nacos-listen": `127.0.0.1:${port}` };
   const cluster = await BenchCluster.start({ members: 1, flags });
   try {
-    return await run(cluster.members[0]!.pid, port + grpcPortOffset, count, seconds);
+    await run(cluster.members[0]!.pid, port + grpcPortOffset, count, seconds);
   } finally {
     await cluster.end();
   }
 }
 
-async function runBare(port: number, count: number, seconds: number): Promise<boolean> {
+async function runBare(port: number, count: number, seconds: number): Promise<void> {
   const script = fileURLToPath(new URL("bare-grpc.ts", import.meta.url));
   const server = spawn(process.execPath, [script, String(port)], { stdio: ["ignore", "pipe", "inherit"] });
   try {
     await once(server.stdout, "data");
-    return await run(server.pid!, port, count, seconds);
+    await run(server.pid!, port, count, seconds);
   } finally {
     server.kill();
   }
 }
 
-async function run(pid: number, port: number, count: number, seconds: number): Promise<boolean> {
+async function run(pid: number, port: number, count: number, seconds: number): Promise<void> {
   const cpuPercent = async (work: () => Promise<unknown>): Promise<number> => {
     const [cpuMs, atMs] = [cpuMsOf([pid]), performance.now()];
     await work();
@@ -90,7 +91,8 @@ async function run(pid: number, port: number, count: number, seconds: number): P
   console.log(`                 ${busy.toFixed(0)} % with ${changes} changes and ${pushes} lists sent`);
   console.log(`  to connect all ${(connectedMs / 1_000).toFixed(1)} s`);
   console.log(`  failed         ${failed} requests`);
-  return failed <= count * failedPartMax;
+  if (failed > count * failedPartMax)
+    reportLimit(`the member cannot serve ${count} clients without failures`);
 }
 
 function serviceOf(number: number, count: number): string {

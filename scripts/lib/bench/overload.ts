@@ -10,6 +10,7 @@ import type { MemberProcess } from "../../../test/support/member-process.ts";
 import { BenchCluster, metric, pin, residentBytes, sumOf, toMiB } from "./cluster.ts";
 import { Latencies } from "./latencies.ts";
 import { cpuMsOf } from "./rounds.ts";
+import { reportLimit } from "./verdict.ts";
 import { encode, Pool } from "./wire-client.ts";
 
 const instanceCount = 300;
@@ -156,12 +157,12 @@ function body(turn: number): object {
   };
 }
 
-export async function overload(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+export async function overload(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const { seconds = "60", factor = "5", requests = "mixed", connections = "2400" } = options;
   const cluster = await BenchCluster.start({ core: 0 });
   pin(process.pid, 1);
   try {
-    return await run(cluster, {
+    await run(cluster, {
       seconds: Number(seconds),
       factor: Number(factor),
       requests,
@@ -180,7 +181,7 @@ interface Settings {
   readonly connections: number;
 }
 
-async function run({ members }: BenchCluster, settings: Settings): Promise<boolean> {
+async function run({ members }: BenchCluster, settings: Settings): Promise<void> {
   const { seconds, factor, requests } = settings;
   const load = new Load(members, settings);
   for (let i = 0; i < instanceCount; i += 1)
@@ -268,16 +269,11 @@ async function run({ members }: BenchCluster, settings: Settings): Promise<boole
   // The log explains elections and everything else that went wrong.
   for (const part of newLogs) process.stdout.write(part);
   load.close();
-  const missed = [
-    ...(goodputShare < limits.goodputShare ? ["goodput"] : []),
-    ...(renewalsShare < limits.renewalsShare ? ["renewals"] : []),
-    ...(newElections > 0 ? ["elections"] : []),
-    ...(recoveryMs === null || recoveryMs > limits.recoveryMs ? ["recovery"] : []),
-  ];
-  console.log(
-    missed.length === 0 ? "all results are within their limits" : `outside its limit: ${missed.join(", ")}`,
-  );
-  return missed.length === 0;
+  if (goodputShare < limits.goodputShare) reportLimit(`goodput fell below ${percent(limits.goodputShare)}`);
+  if (renewalsShare < limits.renewalsShare)
+    reportLimit(`under ${percent(limits.renewalsShare)} of the renewals were accepted`);
+  if (newElections > 0) reportLimit("the load caused an election");
+  if ((recoveryMs ?? Infinity) > limits.recoveryMs) reportLimit(`recovery took over ${limits.recoveryMs} ms`);
 }
 
 const percent = (share: number): string => `${(share * 100).toFixed(2)} %`;

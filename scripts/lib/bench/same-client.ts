@@ -9,6 +9,7 @@ import manifest from "../../../package.json" with { type: "json" };
 import { grpcPortOffset } from "../../../src/protocols/nacos/server.ts";
 import { releaseNames, releases } from "../../../test/release/releases.ts";
 import { freePortRun } from "../../../test/support/free-ports.ts";
+import { exitStatus, reportWrong } from "./verdict.ts";
 
 type Options = Readonly<Record<string, string | undefined>>;
 
@@ -16,18 +17,18 @@ const project = join(import.meta.dirname, "../../..");
 const sources = join(import.meta.dirname, "same-client");
 
 /** The same client library on the real server and on Rollcall's port for it. */
-export function sameClient({ protocol = "etcd", etcd = "etcd", ...options }: Options): Promise<boolean> {
+export function sameClient({ protocol = "etcd", etcd = "etcd", ...options }: Options): Promise<void> {
   const { rounds = "3", seconds = "5", requests } = options;
   const peer = protocol === "zookeeper" || protocol === "consul" ? protocol : "etcd";
   const work = [protocol, `-rounds=${rounds}`, `-seconds=${seconds}`, ...(requests?.split(",") ?? [])];
   return withLoad((load, base) => {
     console.log(`Beside ${peer} ${versionOf(peer, etcd)}`);
-    return succeeds(join(sources, "run"), [load, base, ...work], { ETCD: etcd, PACKAGE_BIN: build() });
+    runLoad(join(sources, "run"), [load, base, ...work], { ETCD: etcd, PACKAGE_BIN: build() });
   });
 }
 
 /** One system after the other, so that each has the machine to itself. */
-export function footprint({ etcd = "etcd", commit, ...options }: Options): Promise<boolean> {
+export function footprint({ etcd = "etcd", commit, ...options }: Options): Promise<void> {
   const { rounds = "5", seconds = "10", minutes = "3", count = "10000", requests } = options;
   const systems = requests?.split(",") ?? ["rollcall", "etcd", "zookeeper", "consul"];
   const titles = systems.map(
@@ -36,16 +37,12 @@ export function footprint({ etcd = "etcd", commit, ...options }: Options): Promi
   const environment = { ETCD: etcd, PACKAGE_BIN: systems.includes("rollcall") ? programOf(commit) : "" };
   const times = [`-rest=${seconds}s`, `-long-rest=${minutes}m`];
   const work = [`-kills=${rounds}`, ...times, `-instances=${count}`, `-member=${sources}/member`];
-  return withLoad((load, base, folder) =>
-    systems.every((system, i) => {
+  return withLoad((load, base, folder) => {
+    for (const [i, system] of systems.entries()) {
       console.log(`\n${titles[i]}, three members`);
-      return succeeds(
-        load,
-        ["footprint", ...work, `-base=${base}`, `-folder=${folder}`, system],
-        environment,
-      );
-    }),
-  );
+      runLoad(load, ["footprint", ...work, `-base=${base}`, `-folder=${folder}`, system], environment);
+    }
+  });
 }
 
 /** The real server of each protocol, where three of its members run on a small machine. */
@@ -62,7 +59,7 @@ const peers: Readonly<Record<string, readonly string[]>> = {
 const consulInstancesMax = 2_000;
 
 /** One cluster after the other, so that each has the machine to itself. */
-export function fleet({ etcd = "etcd", ...options }: Options): Promise<boolean> {
+export function fleet({ etcd = "etcd", ...options }: Options): Promise<void> {
   const { seconds = "30", count = "10000", watchers = "1000", requests } = options;
   const runs = (requests?.split(",") ?? Object.keys(peers)).flatMap((protocol) => {
     if (!Object.hasOwn(peers, protocol))
@@ -87,14 +84,12 @@ CPU a renewal is the whole CPU of all three. Syncs include those of other progra
 
 protocol   server     renewals/s       CPU   CPU a renewal    memory  syncs/s   delay of a change: median, p99`);
     const args = ["fleet", ...work, `-base=${base}`, `-folder=${folder}`];
-    return runs
-      .map(({ server, protocol }) => succeeds(load, [...args, server, protocol], environment))
-      .every(Boolean);
+    for (const { server, protocol } of runs) runLoad(load, [...args, server, protocol], environment);
   });
 }
 
 /** The working copy beside the last release, or beside another commit. */
-export function release({ rounds = "7", seconds = "1", requests, commit }: Options): Promise<boolean> {
+export function release({ rounds = "7", seconds = "1", requests, commit }: Options): Promise<void> {
   const last = releaseNames.at(-1)!;
   const builds = [buildCommit(commit ?? releases[last]), build()];
   const work = [`-rounds=${rounds}`, `-seconds=${seconds}`, `-member=${sources}/member`];
@@ -103,7 +98,7 @@ export function release({ rounds = "7", seconds = "1", requests, commit }: Optio
       `The working copy divided by ${commit ?? last}: the median of ${rounds} pairs of rounds, and its quartiles`,
     );
     const rows = requests?.split(",") ?? [];
-    return succeeds(load, ["release", ...work, `-base=${base}`, `-folder=${folder}`, ...builds, ...rows], {});
+    runLoad(load, ["release", ...work, `-base=${base}`, `-folder=${folder}`, ...builds, ...rows], {});
   });
 }
 
@@ -137,23 +132,26 @@ function buildCommit(name: string): string {
 }
 
 /** `run` gets the compiled load, a port after which 30 are free, and a temporary folder. */
-async function withLoad(run: (load: string, base: string, folder: string) => boolean): Promise<boolean> {
+async function withLoad(run: (load: string, base: string, folder: string) => void): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "rollcall-bench-"));
   try {
     const load = join(folder, "load");
     execFileSync("go", ["build", "-o", load, "."], { cwd: sources, stdio: "inherit" });
     const ofNacos = [7, 8, 9].map((offset) => offset + grpcPortOffset);
     const base = await freePortRun([...Array.from({ length: 31 }, (_, i) => i), ...ofNacos]);
-    return run(load, String(base), folder);
+    run(load, String(base), folder);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-function succeeds(program: string, args: readonly string[], environment: Options): boolean {
+/** The load has the same exit statuses as this program, and prints its own reasons. */
+function runLoad(program: string, args: readonly string[], environment: Options): void {
   // An installed package has no compile cache, unless it sets one up itself.
   const env = { ...process.env, NODE_COMPILE_CACHE: undefined, ...environment };
-  return spawnSync(program, args, { stdio: "inherit", env }).status === 0;
+  const { status } = spawnSync(program, args, { stdio: "inherit", env });
+  if (status === exitStatus.wrong) reportWrong("see the failures above");
+  else if (status !== 0) throw new Error("the load could not finish its measurement. Its reason is above.");
 }
 
 function versionOf(system: string, etcd: string): string {

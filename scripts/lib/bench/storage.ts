@@ -9,6 +9,7 @@ import { must } from "../../../src/cluster/raft/assert.ts";
 import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
 import { bigMember, ended } from "./big-member.ts";
 import { metric, residentBytes, toMiB, untilReady } from "./cluster.ts";
+import { reportLimit } from "./verdict.ts";
 
 const entryBytes = 256;
 
@@ -18,7 +19,7 @@ const settleMs = 5_000;
 export async function storage(options: {
   readonly seconds?: string | undefined;
   readonly count?: string | undefined;
-}): Promise<boolean> {
+}): Promise<void> {
   const seconds = Number(options.seconds ?? 3);
   const instances = Number(options.count ?? 100_000);
   const root = fs.mkdtempSync(join(tmpdir(), "rollcall-bench-"));
@@ -43,7 +44,8 @@ export async function storage(options: {
       const more = (full.settledParts[i] ?? 0) - (empty.settledParts[i] ?? 0);
       console.log(`    ${what}: ${Math.round(more / instances)}`);
     }
-    return full.readyMs < (instances > 100_000 ? 15_000 : 2_000);
+    const readyMsMax = instances > 100_000 ? 15_000 : 2_000;
+    if (full.readyMs > readyMsMax) reportLimit(`the restart took over ${readyMsMax} ms`);
   } finally {
     fs.rmSync(root, { recursive: true, force: true });
   }

@@ -10,9 +10,10 @@ import type { MemberProcess } from "../../../test/support/member-process.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";
 import { BenchCluster } from "./cluster.ts";
 import { Latencies } from "./latencies.ts";
+import { reportLimit, reportWrong } from "./verdict.ts";
 
 const changeEveryMs = 100;
-const bars = { reachedAllMs: 250 };
+const reachedAllMsMax = 250;
 
 class Watcher {
   readonly #registry: Registry;
@@ -63,18 +64,18 @@ function firstThenAny(): () => number {
   };
 }
 
-export async function watchers(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+export async function watchers(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const count = Number(options["watchers"] ?? 2_000);
   const seconds = Number(options["seconds"] ?? 30);
   const cluster = await BenchCluster.start();
   try {
-    return await run(cluster, count, seconds);
+    await run(cluster, count, seconds);
   } finally {
     await cluster.end();
   }
 }
 
-async function run(cluster: BenchCluster, count: number, seconds: number): Promise<boolean> {
+async function run(cluster: BenchCluster, count: number, seconds: number): Promise<void> {
   const { members } = cluster;
   const [held, writer] = members;
   if (held === undefined || writer === undefined) throw new Error("there are three members");
@@ -168,5 +169,6 @@ async function run(cluster: BenchCluster, count: number, seconds: number): Promi
   console.log(`  latency to each      ${toEach.toString()}`);
   console.log(`  missed, repeated or out of order: ${wrong}; watches without the last change: ${behind}`);
   console.log(`  snapshots            ${snapshots}, ${count} of them the first`);
-  return wrong === 0 && behind === 0 && p99 <= bars.reachedAllMs;
+  if (p99 > reachedAllMsMax) reportLimit(`the p99 to all is over ${reachedAllMsMax} ms`);
+  if (wrong + behind > 0) reportWrong("some watches did not get each change once and in order");
 }

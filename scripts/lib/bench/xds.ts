@@ -16,7 +16,7 @@ const changeEveryMs = 1_000;
 /** How many programs connect at a time. */
 const connecting = 100;
 
-export async function xds(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+export async function xds(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const count = Number(options["clients"] ?? 10_000);
   const seconds = Number(options["seconds"] ?? 20);
   const [port = 0] = await freePorts(1);
@@ -25,13 +25,13 @@ export async function xds(options: Readonly<Record<string, string | undefined>>)
     flags: { "xds-listen": `127.0.0.1:${port}` },
   });
   try {
-    return await run(cluster.members[0]!, port, count, seconds);
+    await run(cluster.members[0]!, port, count, seconds);
   } finally {
     await cluster.end();
   }
 }
 
-async function run(member: MemberProcess, port: number, count: number, seconds: number): Promise<boolean> {
+async function run(member: MemberProcess, port: number, count: number, seconds: number): Promise<void> {
   const { pid, clientUrl } = member;
   const provide = async (turn: number): Promise<void> => {
     const response = await fetch(`${clientUrl}/v1/services/${service}/instances/i${turn % instances}`, {
@@ -90,5 +90,4 @@ async function run(member: MemberProcess, port: number, count: number, seconds: 
   console.log(
     `  the member needs       ${kibEach.toFixed(0)} KiB for each program, ${openMsEach.toFixed(2)} ms of CPU to let it in, ${changeUsEach.toFixed(0)} µs for each change`,
   );
-  return true;
 }

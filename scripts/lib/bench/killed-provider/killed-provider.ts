@@ -9,6 +9,7 @@ import { waitFor } from "../../../../test/support/wait-for.ts";
 import { startWithGateways } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { gateways, type Ports } from "../protocols/clients.ts";
+import { reportWrong } from "../verdict.ts";
 import * as consumers from "./consumers.ts";
 import { serviceOf, type providers } from "./providers.ts";
 
@@ -60,9 +61,7 @@ const rows: readonly Row[] = [
 /** So the kills fall on different moments between two renewals or checks, in each protocol. */
 const killEveryMs = 7_000;
 
-export async function killedProvider(
-  options: Readonly<Record<string, string | undefined>>,
-): Promise<boolean> {
+export async function killedProvider(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const rounds = Array.from({ length: Number(options["rounds"] ?? 5) }, (_, i) => String(i));
   const { cluster, ports } = await startWithGateways(gateways);
   const children: ChildProcess[] = [];
@@ -94,7 +93,6 @@ export async function killedProvider(
       all.flat().every(({ stayedMs, mistake }) => stayedMs !== null || mistake !== null);
     await waitFor(isOver, { what: "all have dropped it", withinMs: 180_000 }).catch(() => {});
     print(all, rounds.length);
-    return all.flat().every(({ stayedMs, mistake }) => stayedMs !== null && mistake === null);
   } finally {
     ending.abort();
     for (const child of children) child.kill("SIGKILL");
@@ -146,6 +144,7 @@ function print(all: readonly (readonly Consumer[])[], kills: number): void {
     for (const { stayedMs } of all[i]!) times.add(stayedMs ?? Infinity);
     const figures = [0.5, 0, 1].map((share) => (times.percentile(share) / 1_000).toFixed(2).padStart(8));
     console.log(`${title.padEnd(22)}${figures.join(" ")}  ${settings}`);
-    for (const { mistake } of all[i]!) if (mistake !== null) console.log(`  wrong: ${mistake}`);
+    for (const { stayedMs, mistake } of all[i]!)
+      if (mistake !== null || stayedMs === null) reportWrong(mistake ?? "the killed provider stayed");
   }
 }

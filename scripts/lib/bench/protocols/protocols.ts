@@ -5,6 +5,7 @@ import { waitFor } from "../../../../test/support/wait-for.ts";
 import { startWithGateways } from "../cluster.ts";
 import { cpuMsOf } from "../rounds.ts";
 import { registerMany } from "../scale/register-many.ts";
+import { reportLimit } from "../verdict.ts";
 import { Pool } from "../wire-client.ts";
 import {
   clients,
@@ -26,7 +27,7 @@ const growthMax = 2;
 /** Milliseconds of processor time for each request, by the name of the row. */
 type Costs = Map<string, number>;
 
-export async function protocols(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+export async function protocols(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const names = options["requests"]?.split(",") ?? Object.keys(clients);
   const unknown = names.find((name) => !(name in clients));
   if (unknown !== undefined) throw new Error(`${unknown} is not one of ${Object.keys(clients).join(", ")}`);
@@ -62,7 +63,7 @@ export async function protocols(options: Readonly<Record<string, string | undefi
         throw new Error(`the hold of ${held} ended early`);
       columns.push(costs);
     }
-    return report(sizes, columns);
+    report(sizes, columns);
   } finally {
     await cluster.end();
   }
@@ -146,17 +147,16 @@ async function measure(
   return costs;
 }
 
-function report(sizes: readonly number[], columns: readonly Costs[]): boolean {
+function report(sizes: readonly number[], columns: readonly Costs[]): void {
   const line = (row: string, cells: readonly string[]): string =>
     row.padEnd(46) + cells.map((cell) => cell.padStart(10)).join("");
   console.log("CPU of all members per request, ms, beside this many unrelated instances and as many keys:");
   console.log(line("", [...sizes.map(String), "growth"]));
-  const ratios = [...columns[0]!.keys()].map((row) => {
+  for (const row of columns[0]!.keys()) {
     const costs = columns.map((column) => column.get(row)!);
     const ratio = costs.at(-1)! / costs[0]!;
     const cells = [...costs.map((ms) => ms.toFixed(2)), `× ${ratio.toFixed(1)}`];
-    console.log(line(row, cells) + (ratio > growthMax ? "  too high" : ""));
-    return ratio;
-  });
-  return ratios.every((ratio) => ratio <= growthMax);
+    console.log(line(row, cells));
+    if (ratio > growthMax) reportLimit(`the cost of "${row}" grows by more than × ${growthMax}`);
+  }
 }

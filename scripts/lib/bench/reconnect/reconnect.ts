@@ -10,6 +10,7 @@ import { startWithGateways } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import type { Ports } from "../protocols/clients.ts";
 import { cpuMsOf } from "../rounds.ts";
+import { LimitReached, reportLimit, reportWrong } from "../verdict.ts";
 import { kinds, newHost, type Kind, type Subscriber } from "./subscribers.ts";
 
 /** As many instances provide each service, and as many subscribers follow it. */
@@ -18,23 +19,21 @@ const perService = 20;
 const connecting = 100;
 const aimMs = 10_000;
 
-export async function reconnect(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+export async function reconnect(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const count = Number(options["clients"] ?? 10_000);
   const seconds = Number(options["seconds"] ?? 40);
   const cpuShare = Number(options["cpu"] ?? 1);
   if (!(cpuShare > 0 && cpuShare <= 1)) throw new Error("--cpu must be above 0, and at most 1.");
-  let isGood = true;
   for (const name of options["requests"]?.split(",") ?? Object.keys(kinds)) {
     const kind = kinds[name];
     if (kind === undefined) throw new Error(`${name} is not one of ${Object.keys(kinds).join(", ")}`);
     console.log(`${count} ${kind.description}`);
-    isGood = (await measure(kind, count, kind.provides ? seconds : 0, cpuShare)) && isGood;
+    await measure(kind, count, kind.provides ? seconds : 0, cpuShare);
   }
-  return isGood;
 }
 
 /** `seconds`: how long after the kill the result is checked, at the earliest. */
-async function measure(kind: Kind, count: number, seconds: number, cpuShare: number): Promise<boolean> {
+async function measure(kind: Kind, count: number, seconds: number, cpuShare: number): Promise<void> {
   const { cluster, ports } = await startWithGateways(kind.gateways);
   const subscribers: Subscriber[] = [];
   const status = await fetch(`${cluster.members[0]!.clientUrl}/v1/cluster`);
@@ -74,8 +73,8 @@ async function measure(kind: Kind, count: number, seconds: number, cpuShare: num
         subscribers.push(subscriber);
         await subscriber.start();
         if (i % connecting === 0 && subscribers.some(({ moves }) => moves > 0))
-          throw new Error(
-            `The member is overloaded by ${i} clients before the kill. Use fewer --clients, or an idle machine.`,
+          throw new LimitReached(
+            `the member is overloaded by ${i} clients before the kill. Use fewer --clients, or an idle machine.`,
           );
       }
     };
@@ -109,10 +108,7 @@ async function measure(kind: Kind, count: number, seconds: number, cpuShare: num
     for (const { currentAtMs } of subscribers) times.add((currentAtMs ?? Infinity) - killedMs);
     print("new instances registered", `after ${inSeconds(changedMs)}`);
     const [half, all] = [times.percentile(0.5), times.percentile(1)];
-    print(
-      "current again",
-      `all after ${inSeconds(all)}, half after ${inSeconds(half)} (the aim is ${inSeconds(aimMs)})`,
-    );
+    print("current again", `all after ${inSeconds(all)}, half after ${inSeconds(half)}`);
     if (kind.provides) print("registered again too", `all after ${inSeconds(backMs)}`);
     print(
       "processor time until then",
@@ -124,7 +120,12 @@ async function measure(kind: Kind, count: number, seconds: number, cpuShare: num
     print("wrong lists", wrong);
     print("living instances removed", removals.count);
     print("failed requests", [...failures].map(([why, often]) => `${often} ${why}`).join(", ") || 0);
-    return wrong === 0 && removals.count === 0 && failures.size === 0 && subscribers.every(isBack);
+    if (all > aimMs) reportLimit(`some were not current within ${inSeconds(aimMs)}`);
+    if (failures.size > 0) reportLimit("clients had to repeat requests");
+    // A list lacks the providers that are still on their way.
+    if (!subscribers.every(isBack)) reportLimit("some clients are not back yet");
+    else if (wrong > 0) reportWrong("some lists are wrong although all clients are back");
+    if (removals.count !== 0) reportWrong("living instances were removed, or their watch failed");
   } finally {
     await endThrottle?.();
     ending.abort();

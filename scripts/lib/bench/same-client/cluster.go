@@ -5,7 +5,6 @@ package main
 import (
 	"flag"
 	"fmt"
-	"log"
 	"os"
 	"os/exec"
 	"regexp"
@@ -82,7 +81,7 @@ func (c *cluster) killAll() {
 func (c *cluster) must(err error) {
 	if err != nil {
 		output, _ := os.ReadFile(c.logPath())
-		log.Fatalf("%s: %v\n%s", c.name, err, output[max(0, len(output)-2000):])
+		giveUp("%s: %v\n%s", c.name, err, output[max(0, len(output)-2000):])
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"log"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -36,7 +35,7 @@ func release(args []string) {
 	first.addFlags(flags)
 	flags.Parse(args)
 	if *pairs < 1 {
-		log.Fatal("--rounds must be at least 1.")
+		giveUp("--rounds must be at least 1.")
 	}
 	builds := []cluster{first, first}
 	for i := range builds {
@@ -61,11 +60,11 @@ func release(args []string) {
 		c.killAll()
 	}
 	if !isGood {
-		os.Exit(1)
+		os.Exit(statusWrong)
 	}
 }
 
-// compareBuilds prints the row, and returns false if the second build is slower or a request has failed.
+// compareBuilds prints the row, and returns false if a request has failed.
 func compareBuilds(builds []cluster, row string, pairs int, seconds float64) bool {
 	ctx, closeWatches := context.WithCancel(context.Background())
 	defer closeWatches()
@@ -93,10 +92,10 @@ func compareBuilds(builds []cluster, row string, pairs int, seconds float64) boo
 		shown, isSlower = "paced", false
 	}
 	if remark == "" && (isSlower || cpu.median > slowerFrom && cpu.low > 1) {
-		remark = "SLOWER"
+		remark = "limit: SLOWER"
 	}
 	fmt.Printf("%-20s %-22s %-22s %s\n", row, shown, cpu, remark)
-	return remark == ""
+	return !strings.HasPrefix(remark, "FAILED")
 }
 
 // prepareRow returns the function that runs one round. Each round continues the numbers of the requests.

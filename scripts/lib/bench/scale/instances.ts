@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { BenchCluster, metric, residentBytes, toMiB } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { cpuMsOf } from "../rounds.ts";
+import { reportLimit, reportWrong } from "../verdict.ts";
 import { encode, Pool } from "../wire-client.ts";
 import { registerMany } from "./register-many.ts";
 
@@ -19,7 +20,7 @@ export async function instances(
   count: number,
   members: number,
   seconds: number,
-): Promise<boolean> {
+): Promise<void> {
   const cluster = await BenchCluster.start({ members, program });
   const [asked] = cluster.members;
   if (asked === undefined) throw new Error("there is a member");
@@ -64,7 +65,8 @@ export async function instances(
     console.log(`  latency     ${latencies.toString()} for ${perRequest} renewals together`);
     console.log(`  processor   ${cpuUs.toFixed(1)} µs for a renewal, all members together`);
     console.log(`  memory      ${memory} MiB; ${present} instances are listed`);
-    return failed === 0 && present === count;
+    if (failed > 0) reportLimit("the member could not take all renewals");
+    if (present !== count) reportWrong(`${count} instances were acknowledged`);
   } finally {
     pool.close();
     await cluster.end();

@@ -1,16 +1,18 @@
 // A service with thousands of instances, one of which changes each second, and as many watches of it on one member.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { waitFor } from "../../../../test/support/wait-for.ts";
 import { BenchCluster, residentBytes, toMiB } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { cpuMsOf } from "../rounds.ts";
+import { reportLimit } from "../verdict.ts";
 import { encode, Pool } from "../wire-client.ts";
 import { registerMany } from "./register-many.ts";
-import { WatchConnection } from "./watch-connection.ts";
+import { reportMissing, WatchConnection } from "./watch-connection.ts";
 
 const reachedAllMsMax = 500;
 
-export async function largeService(program: string, count: number, seconds: number): Promise<boolean> {
+export async function largeService(program: string, count: number, seconds: number): Promise<void> {
   const cluster = await BenchCluster.start({ program });
   const [watched, writer] = cluster.members;
   if (watched === undefined || writer === undefined) throw new Error("there are three members");
@@ -35,11 +37,16 @@ export async function largeService(program: string, count: number, seconds: numb
 
     const cpu = cpuMsOf([watched.pid]);
     const openingMs = (cpu - cpuBefore) / count;
-    for (let turn = 1; turn <= seconds; turn += 1) {
+    for (let turn = 1; turn <= seconds && missing === 0; turn += 1) {
       missing = watches.length;
       sentMs = performance.now();
       const instance = { host: "10.0.0.2", port: turn, ttlMs: 600_000 };
-      await pool.ask(encode("PUT", `/v1/services/many-0/instances/i${turn % count}`, instance));
+      const status = await pool.ask(
+        encode("PUT", `/v1/services/many-0/instances/i${turn % count}`, instance),
+      );
+      if (status !== 200) throw new Error(`a change was answered with ${status}`);
+      // What is still missing is reported below.
+      await waitFor(() => missing === 0, { what: "all watches have the change" }).catch(() => {});
       await sleep(Math.max(0, sentMs + 1_000 - performance.now()));
     }
     const cpuMs = (cpuMsOf([watched.pid]) - cpu) / seconds;
@@ -49,9 +56,11 @@ export async function largeService(program: string, count: number, seconds: numb
     );
     console.log(`  a change reaches all: ${toAll.toString()} (${toAll.count} of ${seconds} changes)`);
     console.log(
-      `  the member  ${cpuMs.toFixed(0)} CPU-ms a second, ${toMiB(residentBytes(watched.pid))} MiB`,
+      `  the member  ${cpuMs.toFixed(0)} CPU-ms a change, ${toMiB(residentBytes(watched.pid))} MiB`,
     );
-    return toAll.count === seconds && toAll.percentile(0.99) <= reachedAllMsMax;
+    if (toAll.percentile(0.99) > reachedAllMsMax)
+      reportLimit(`a change needs over ${reachedAllMsMax} ms to reach all`);
+    if (missing > 0) reportMissing(watches, missing);
   } finally {
     pool.close();
     for (const watch of watches) watch.close();

@@ -1,7 +1,11 @@
 // Fills a cluster with instances, in requests as large as they may be.
 
 import { registryLimits } from "../../../../src/state/registry/limits.ts";
+import { LimitReached } from "../verdict.ts";
 import { encode, type Pool } from "../wire-client.ts";
+
+/** Of a member that is too busy, or has no memory or disk space left. */
+const refusals = [429, 503, 507];
 
 export interface Many {
   readonly count: number;
@@ -28,6 +32,8 @@ export async function registerMany(
       metadata: { version: "1.0" },
     }));
     const status = await pool.ask(encode("POST", "/v1/batch?timeoutMs=60000", { operations }));
+    if (refusals.includes(status))
+      throw new LimitReached(`after ${from} instances, a batch of registrations was refused with ${status}`);
     if (status !== 200) throw new Error(`a batch of registrations was answered with ${status}`);
   }
 }

@@ -7,8 +7,9 @@ import type { MemberProcess } from "../../../../test/support/member-process.ts";
 import { BenchCluster, residentBytes, toMiB } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { cpuMsOf } from "../rounds.ts";
+import { reportLimit } from "../verdict.ts";
 import { encode, Pool } from "../wire-client.ts";
-import { WatchConnection } from "./watch-connection.ts";
+import { reportMissing, WatchConnection } from "./watch-connection.ts";
 
 /** The capacity is the highest rate at which 99 % of the changes arrive within this time. */
 const inTimeMs = 1_000;
@@ -23,11 +24,11 @@ const watchesMax = 1_000_000;
 /** How many watches connect at a time. */
 const connecting = 500;
 
-/** Returns false if a change was lost. `seconds`: of each measurement. */
-export async function streams(program: string, asked: number, seconds: number): Promise<boolean> {
+/** `seconds`: of each measurement. */
+export async function streams(program: string, asked: number, seconds: number): Promise<void> {
   const filesMax = openFilesMax();
   const count = Math.min(asked, connectionsWithin(filesMax, watchesMax).watches);
-  if (count < asked) console.log(`only ${count} of ${asked} watches fit: \`ulimit -n\` is ${filesMax}`);
+  if (count < asked) reportLimit(`only ${count} of ${asked} watches fit: \`ulimit -n\` is ${filesMax}`);
   const flags = { "watches-max": String(watchesMax) };
   const cluster = await BenchCluster.start({ members: 1, flags, program });
   const member = cluster.members[0]!;
@@ -52,8 +53,8 @@ export async function streams(program: string, asked: number, seconds: number): 
       else tooHigh = rate;
     }
     console.log(`  capacity    ${Math.round(inTime)} changes/s with a p99 under ${inTimeMs} ms`);
-    if (load.lost > 0) console.log(`  ${load.lost} changes did not arrive`);
-    return load.lost === 0;
+    if (inTime === 0) reportLimit(`no rate was in time with ${count} watches. Try a smaller --count`);
+    if (load.lost > 0) reportMissing(load.watches, load.lost);
   } finally {
     load.close();
     await cluster.end();
@@ -61,9 +62,9 @@ export async function streams(program: string, asked: number, seconds: number): 
 }
 
 class Load {
+  readonly watches: WatchConnection[] = [];
   readonly #member: MemberProcess;
   readonly #pool: Pool;
-  readonly #watches: WatchConnection[] = [];
   /** When each batch was due. A change has the position of its batch as its port. */
   readonly #dueMs = [0];
   #latencies = new Latencies();
@@ -86,12 +87,12 @@ class Load {
       this.#received += 1;
       this.#latencies.add(performance.now() - this.#dueMs[port]!);
     };
-    while (this.#watches.length < count) {
-      const more = Array.from({ length: Math.min(connecting, count - this.#watches.length) }, (_, i) => {
-        const number = this.#watches.length + i;
+    while (this.watches.length < count) {
+      const more = Array.from({ length: Math.min(connecting, count - this.watches.length) }, (_, i) => {
+        const number = this.watches.length + i;
         return new WatchConnection({ clientUrl, service: `s${number}`, changed }, number);
       });
-      this.#watches.push(...more);
+      this.watches.push(...more);
       await Promise.all(more.map((watch) => watch.open()));
     }
   }
@@ -130,14 +131,14 @@ class Load {
 
   close(): void {
     this.#pool.close();
-    for (const watch of this.#watches) watch.close();
+    for (const watch of this.watches) watch.close();
   }
 
   /** Rejects if too many batches are under way. */
   #send(size: number, dueMs: number): Promise<number> {
     const port = this.#dueMs.push(dueMs) - 1;
     const operations = Array.from({ length: size }, () => {
-      const service = `s${this.#sent++ % this.#watches.length}`;
+      const service = `s${this.#sent++ % this.watches.length}`;
       return { op: "register", service, id: "a", host: "10.0.0.1", port, ttlMs: 600_000 };
     });
     return this.#pool.ask(encode("POST", "/v1/batch?timeoutMs=60000", { operations }));

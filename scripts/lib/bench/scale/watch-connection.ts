@@ -3,6 +3,7 @@
 
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { reportLimit, reportWrong } from "../verdict.ts";
 
 /** The kernel searches long for a free port when an address has few left, as after an earlier run. */
 const perAddress = 2_000;
@@ -42,6 +43,11 @@ export class WatchConnection {
     }
   }
 
+  /** A member ends a watch that has fallen too far behind. This client does not resume it. */
+  get hasEnded(): boolean {
+    return this.#socket?.destroyed === true;
+  }
+
   close(): void {
     this.#socket?.destroy();
   }
@@ -72,4 +78,11 @@ export class WatchConnection {
     );
     return promise;
   }
+}
+
+/** For changes that were acknowledged and have not arrived. */
+export function reportMissing(watches: readonly WatchConnection[], changes: number): void {
+  const ended = watches.filter(({ hasEnded }) => hasEnded).length;
+  if (ended > 0) reportLimit(`the member ended ${ended} watches, so ${changes} changes did not arrive`);
+  else reportWrong(`${changes} changes did not arrive at watches that are open`);
 }

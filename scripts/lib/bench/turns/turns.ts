@@ -10,6 +10,7 @@ import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
 import { freePortRun, freePorts } from "../../../../test/support/free-ports.ts";
 import { bigMember } from "../big-member.ts";
 import { untilReady } from "../cluster.ts";
+import { reportLimit } from "../verdict.ts";
 import type { Case, Ports } from "./case.ts";
 import { grpcCases } from "./grpc-cases.ts";
 import { httpCases, send } from "./http-cases.ts";
@@ -38,11 +39,7 @@ interface Row extends Turns {
   readonly bytes: number;
 }
 
-export async function turns({
-  count = "100000",
-  requests = "",
-  shape: wanted = "",
-}: Options): Promise<boolean> {
+export async function turns({ count = "100000", requests = "", shape: wanted = "" }: Options): Promise<void> {
   const rows: Row[] = [];
   const refused = new Map<string, string>();
   for (const shape of shapes.filter(({ name }) => name.includes(wanted))) {
@@ -67,12 +64,10 @@ export async function turns({
     message.replaceAll(/\s+/g, " ").slice(0, 60),
   ))
     console.log(`  ${why}\n${all.map(([name]) => `      ${name}`).join("\n")}`);
-  console.log(
-    `${rows.length} requests were measured with ${count} instances, ${over} above ${turnMsMax} ms. The worst:`,
-  );
+  console.log(`${rows.length} requests were measured with ${count} instances. The worst:`);
   console.log("  longest turn    with GC  all turns   response");
   for (const row of rows.slice(0, Math.max(10, over))) console.log(lineOf(row));
-  return over === 0;
+  if (over > 0) reportLimit(`${over} requests hold the event loop for over ${turnMsMax} ms`);
 }
 
 /** Eureka's delta comes first, because it lists the instances only for three minutes. */
