@@ -3,8 +3,9 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { releaseNames, releases, unpackRelease } from "../../../test/release/releases.ts";
 import { days } from "./bad-days/days.ts";
-import { badDays } from "./bad-days/run.ts";
+import { badDays, type Variant } from "./bad-days/run.ts";
 import { allowanceMs } from "./bad-days/stays.ts";
 import { brokenDisks } from "./broken-disk-run.ts";
 import { networkFaults } from "./network-run.ts";
@@ -13,7 +14,8 @@ import { kills, type Run } from "./runs.ts";
 import { Tally } from "./tally.ts";
 
 const help = `Usage: ./scripts/torture KIND [--count N] [--seed S] [--seconds T]
-       ./scripts/torture bad-days [--days DAY,...] [--at-once N] [--no-holds | --compare] [--checkout DIR] [--real]
+       ./scripts/torture bad-days [--days DAY,...] [--at-once N] [--no-holds | --compare] [--against RELEASE]
+                                  [--checkout DIR] [--real]
        ./scripts/torture kubernetes --help
 
 Breaks a real cluster of three members again and again while clients write, read and watch. Compares what the members
@@ -44,7 +46,9 @@ ${Object.entries(days)
   --at-once N     how many days run at the same time; 3 by default, which is the limit for two cores
   --no-holds      turns holds off, to show what they prevent
   --compare       plays each day with and without holds, and prints both. Only the day with holds can fail
-  --checkout DIR  runs the members and agents of another checkout, such as the last release. It needs its dependencies
+  --against RELEASE  plays each day with that release too, such as ${releaseNames.at(-1)}. It names the days on which consumers now
+                  lose clearly more calls. Needs the git history
+  --checkout DIR  runs the members and agents of another checkout. It needs its dependencies
   --real          runs the real clients of Nacos, etcd and ZooKeeper instead of imitations. Needs Go, Java and Maven`;
 
 const runs: Readonly<Record<string, Run>> = {
@@ -69,6 +73,7 @@ const { values, positionals } = parseArgs({
     "at-once": text,
     "no-holds": { type: "boolean" },
     compare: { type: "boolean" },
+    against: text,
     checkout: text,
     real: { type: "boolean" },
     help: { type: "boolean" },
@@ -98,8 +103,8 @@ if (
     );
     process.exit(2);
   }
-  const holds = values.compare === true ? [true, false] : [values["no-holds"] !== true];
-  process.exit((await badDays({ names, atOnce, holds, checkout, isReal: values.real === true })) ? 0 : 1);
+  const variants = await variantsOf(checkout);
+  process.exit((await badDays({ names, atOnce, variants, isReal: values.real === true })) ? 0 : 1);
 }
 if (values.help === true || run === undefined || !(count > 0 && seconds > 0 && Number.isInteger(seed))) {
   console.log(help);
@@ -122,3 +127,20 @@ for (const [what, times] of tally.details) say(`${times} x ${what}`);
 console.log(String(tally));
 if (!tally.isClean) console.log(`repeat: ./scripts/torture ${kind} --count ${tally.done} --seed ${seed}`);
 process.exit(tally.isClean ? 0 : 1);
+
+async function variantsOf(checkout: string): Promise<readonly Variant[]> {
+  const withHolds = { title: "with holds", hasHolds: true, checkout };
+  const without = { title: "without holds", hasHolds: false, checkout };
+  const own = values["no-holds"] === true && values.compare !== true ? without : withHolds;
+  const others = values.compare === true ? [without] : [];
+  const { against } = values;
+  if (against === undefined) return [own, ...others];
+  const name = releaseNames.find((one) => one === against);
+  if (name === undefined) {
+    console.error(`--against ${against}: the releases are ${releaseNames.join(", ")}.`);
+    process.exit(2);
+  }
+  const { program, remove } = await unpackRelease(releases[name]);
+  process.once("exit", remove);
+  return [own, { ...own, title: against, checkout: join(program, "../../..") }, ...others];
+}

@@ -22,11 +22,22 @@ export interface Report {
   readonly log: string;
 }
 
-/** A day as it was played: with holds, without, or both ways. The first play decides whether it passes. */
+/** A day as it was played in each variant. The first play decides whether it passes, and the others are for comparison. */
 export interface Played {
   readonly title: string;
   /** Null if the play ended with an error. */
   readonly reports: readonly (Report | null)[];
+}
+
+/** Equal plays differ by up to this factor, and by this share of the calls where hardly any fail. */
+const noise = { factor: 1.25, share: 0.01 };
+
+/** Whether consumers lose clearly more calls in the first play than in the second. */
+export function isWorse({ reports: [now, before] }: Played): boolean {
+  if (!now || !before) return false;
+  const [calls, earlier] = [sumOfCalls(now.rows), sumOfCalls(before.rows)];
+  const failed = failedOf(calls);
+  return failed > noise.factor * failedOf(earlier) + noise.share * (failed + calls.ok);
 }
 
 export function sumOfCalls(all: readonly { readonly calls: Counts }[]): Counts {
@@ -50,8 +61,8 @@ export function faultsOf(report: Report | null): readonly string[] {
   ];
 }
 
-/** One line for each protocol and play. `holds`: whether each play had holds. */
-export function dayTable({ reports }: Played, holds: readonly boolean[]): string {
+/** One line for each protocol and play. `variants`: what each play is called. */
+export function dayTable({ reports }: Played, variants: readonly string[]): string {
   const headings = [
     [
       "",
@@ -70,7 +81,7 @@ export function dayTable({ reports }: Played, holds: readonly boolean[]): string
     ],
     [
       "",
-      "holds",
+      "",
       "calls",
       "address",
       "service",
@@ -85,7 +96,7 @@ export function dayTable({ reports }: Played, holds: readonly boolean[]): string
     ],
   ];
   const lines = reports.flatMap((report, play) =>
-    (report?.rows ?? []).map((row, order) => ({ order, cells: cellsOf(row, holds[play]!) })),
+    (report?.rows ?? []).map((row, order) => ({ order, cells: cellsOf(row, variants[play]!) })),
   );
   if (lines.length === 0) return "  No figures.";
   const table = [
@@ -98,7 +109,7 @@ export function dayTable({ reports }: Played, holds: readonly boolean[]): string
     .join("\n");
 }
 
-function cellsOf({ protocol, calls, losses, stays }: Row, hasHolds: boolean): readonly string[] {
+function cellsOf({ protocol, calls, losses, stays }: Row, variant: string): readonly string[] {
   const { lost, givenUp, emptyLists, emptyByGivingUp, recoveryMs } = losses;
   const recovery = recoveryMs === null ? "never" : lost + givenUp > 0 ? seconds(recoveryMs) : "-";
   const dead =
@@ -106,15 +117,13 @@ function cellsOf({ protocol, calls, losses, stays }: Row, hasHolds: boolean): re
       ? ["-", "-", "-"]
       : [spanText(stays.members), spanText(stays.consumer), seconds(stays.boundMs)];
   const counts = [...failures.map((failure) => calls[failure]), lost, givenUp, emptyLists + emptyByGivingUp];
-  return [protocol, hasHolds ? "on" : "off", callsText(calls), ...counts.map(number), recovery, ...dead];
+  return [protocol, variant, callsText(calls), ...counts.map(number), recovery, ...dead];
 }
 
 /** In Markdown, for the manual. */
-export function summaryTable(all: readonly Played[], holds: readonly boolean[]): string {
+export function summaryTable(all: readonly Played[], variants: readonly string[]): string {
   const figures = ["Failed calls", "Living providers lost", "The dead stayed"];
-  const headings = holds.flatMap((hasHolds) =>
-    figures.map((name) => (hasHolds ? name : `${name}, without holds`)),
-  );
+  const headings = variants.flatMap((variant) => figures.map((name) => `${name}, ${variant}`));
   const rows = all.map(({ title, reports }) => {
     const faults = faultsOf(reports[0]!);
     return [
@@ -145,8 +154,12 @@ function summaryOf(report: Report | null): readonly string[] {
 }
 
 function callsText(calls: Counts): string {
-  const failed = sum(failures.map((failure) => calls[failure]));
+  const failed = failedOf(calls);
   return `${number(failed)} of ${number(failed + calls.ok)}`;
+}
+
+function failedOf(calls: Counts): number {
+  return sum(failures.map((failure) => calls[failure]));
 }
 
 function spanText({ ms, isOpen }: Span): string {

@@ -7,43 +7,48 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { realClients } from "./clients/real/index.ts";
 import { days } from "./days.ts";
-import { dayTable, faultsOf, summaryTable, type Played, type Report } from "./report.ts";
+import { dayTable, faultsOf, isWorse, summaryTable, type Played, type Report } from "./report.ts";
 
-export interface Play {
-  readonly name: string;
+export interface Variant {
+  readonly title: string;
   readonly hasHolds: boolean;
   /** The folder whose sources the members run. */
   readonly checkout: string;
+}
+
+export interface Play extends Variant {
+  readonly name: string;
   /** Whether the clients of Nacos, etcd and ZooKeeper are the real libraries. */
   readonly isReal: boolean;
 }
 
-interface Options extends Omit<Play, "name" | "hasHolds"> {
+interface Options extends Pick<Play, "isReal"> {
   readonly names: readonly string[];
   readonly atOnce: number;
-  /** Each day is played once for each of these. */
-  readonly holds: readonly boolean[];
+  /** Each day is played once in each variant. Only the first can fail. */
+  readonly variants: readonly Variant[];
 }
 
 /** Members need most CPU while they start. */
 const startEveryMs = 5_000;
 
 /** Resolves with whether all days passed. */
-export async function badDays({ names, atOnce, holds, ...settings }: Options): Promise<boolean> {
+export async function badDays({ names, atOnce, variants, isReal }: Options): Promise<boolean> {
   // Builds them once, before the first cluster needs the cores.
-  if (settings.isReal) await realClients();
+  if (isReal) await realClients();
   const workers = Math.min(atOnce, names.length);
   console.log(`bad-days: ${workers} of ${names.length} at once. A day takes one to four minutes.`);
+  const titles = variants.map(({ title }) => title);
   const waiting = [...names];
   const played = new Map<string, Played>();
   const work = async (delayMs: number): Promise<void> => {
     await sleep(delayMs);
     for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) {
       const reports: (Report | null)[] = [];
-      for (const hasHolds of holds) reports.push(await play({ ...settings, name, hasHolds }));
+      for (const variant of variants) reports.push(await play({ ...variant, name, isReal }));
       const day = { title: days[name]!.title, reports };
       played.set(name, day);
-      console.log(`\n${day.title} (${name})\n${dayTable(day, holds)}`);
+      console.log(`\n${day.title} (${name})\n${dayTable(day, titles)}`);
       explain(reports[0]!);
     }
   };
@@ -51,7 +56,7 @@ export async function badDays({ names, atOnce, holds, ...settings }: Options): P
   console.log(
     `\n${summaryTable(
       names.map((name) => played.get(name)!),
-      holds,
+      titles,
     )}`,
   );
   const failed = names.filter((name) => faultsOf(played.get(name)!.reports[0]!).length > 0);
@@ -61,7 +66,16 @@ export async function badDays({ names, atOnce, holds, ...settings }: Options): P
   );
   if (failed.length > 0)
     console.log(`To repeat the others, run the same command with --days ${failed.join()}`);
+  if (variants[1] !== undefined && variants[1].checkout !== variants[0]!.checkout)
+    compare(played, variants[1].title);
   return failed.length === 0;
+}
+
+function compare(played: ReadonlyMap<string, Played>, release: string): void {
+  const among = (isOne: (day: Played) => boolean): string =>
+    [...played].flatMap(([name, day]) => (isOne(day) ? name : [])).join() || "none";
+  console.log(`Days with clearly more failed calls than in ${release}: ${among(isWorse)}`);
+  console.log(`Days that could not be compared: ${among(({ reports }) => reports.includes(null))}`);
 }
 
 function play(what: Play): Promise<Report | null> {
