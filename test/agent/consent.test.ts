@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import fc from "fast-check";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { readConfiguration } from "../../src/agent/files/folder.ts";
 import { NoResponse, type MemberRequest } from "../../src/agent/forward/contract.ts";
 import { Failover } from "../../src/agent/forward/failover.ts";
@@ -11,10 +11,12 @@ import { Proposals } from "../../src/agent/uplink/proposals.ts";
 import { Uplink } from "../../src/agent/uplink/uplink.ts";
 import { agentMarks } from "../../src/base/lib/agent-protocol.ts";
 import { silentLogger as log } from "../../src/base/observability/logger.ts";
+import { CatchUp } from "../../src/serving/catch-up.ts";
 import { isStoppedAgent } from "../../src/state/registry/agents.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
+import { pollWithin, restoreClock, stopClock } from "../support/fake-clock.ts";
 import { HandClock } from "../support/hand-clock.ts";
 import { checkAsyncProperty } from "../support/property.ts";
 import { folderWith, writeFiles } from "./folder.ts";
@@ -39,8 +41,14 @@ function summaryOf({ Service, Checks }: Shown) {
   return { port: Service.Port, checks: checks.map((one) => `${one.CheckID} ${one.Status}`).sort() };
 }
 
+afterEach(restoreClock);
+
 async function site(settings: object = {}) {
-  // On a busy machine the uplink would pause for a random time between registrations.
+  // An agent that waits too long for the members' consent goes on without it.
+  stopClock();
+  // This member is never behind. Its pause after a wrong token would not end while the clock stands still.
+  vi.spyOn(CatchUp.prototype, "attempt").mockResolvedValue(true);
+  // The uplink's pauses are random.
   const random = vi.spyOn(Math, "random").mockReturnValue(0);
   onTestFinished(() => random.mockRestore());
   const consul = await serveConsul({ tokens: [aToken("admin")] });
@@ -168,16 +176,14 @@ test("without its token an agent keeps its node alive and its results true, also
   member.commit({ kind: "removeToken", name: "machines" });
   member.commit({ kind: "removeToken", name: "shop" });
   member.advance(5_000);
-  await expect
-    .poll(() => member.registry.nextDeadline()! - member.clusterNow(), { timeout: 20_000 })
-    .toBe(6_000);
+  await pollWithin(20_000, () => member.registry.nextDeadline()! - member.clusterNow()).toBe(6_000);
   await restart();
   expect(statuses()).toEqual(["file up", "shop-web up"]);
   await put("check/fail/service:shop-web");
   expect(statuses()).toEqual(["file up", "shop-web down"]);
   await put("service/deregister/shop-web");
   expect([statuses(), member.registry.ownerOf(node())]).toEqual([["file up"], "machines"]);
-}, 30_000);
+});
 
 test("without its token an agent adds no service, and cannot return once its node is removed", async () => {
   const { member, configure, ask, put, secrets, listed, recheck, node, statuses } = await site();
@@ -541,10 +547,10 @@ async function play(all: readonly Step[]): Promise<void> {
     expect(await put("service/register", secrets.shop, body)).toBe(200);
   rest.configure();
   expect(await put("reload", secrets.machines)).toBe(200);
-  await expect.poll(problems, { timeout: 20_000 }).toEqual([]);
+  await pollWithin(20_000, problems).toEqual([]);
   for (const { body } of snapshot().services) expect(await listed(body.ID)).toEqual(await reported(body.ID));
 }
 
 test("after any requests, reloads, rotations and outages, consumers see what the agent reports, or a problem says why not", async () => {
   await checkAsyncProperty("agent/consent", 8, fc.array(steps, { minLength: 15, maxLength: 30 }), play);
-}, 120_000);
+});

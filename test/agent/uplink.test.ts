@@ -1,19 +1,20 @@
-/** Uplinks of agents, and a member whose cluster time only the test moves. */
+/** Uplinks of agents, and a member. Only the test moves their clock and the cluster time. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { RollcallError } from "../../src/base/lib/errors.ts";
 import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
+import { CatchUp } from "../../src/serving/catch-up.ts";
 import { keyRoots } from "../../src/state/keyspace/model.ts";
 import type { Command } from "../../src/state/machine/commands.ts";
 import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
+import { advanceDuring, pollWithin, restoreClock, stopClock } from "../support/fake-clock.ts";
 import { aResult, aService, SimulatedAgent, type Simulated } from "../support/simulated-agent.ts";
-import { waitFor } from "../support/wait-for.ts";
 
 const nodes = "rollcall.consul/services:nodes";
 const [shopWeb, payWeb] = [aService("shop-web", "shop"), aService("pay-web", "pay")];
@@ -21,15 +22,18 @@ const shopKey = { namespace: "default", service: "shop-web", id: "shop-web@Web-1
 const bothUp = ["pay-web up", "shop-web up"];
 const hourMs = 3_600_000;
 
+afterEach(restoreClock);
+
+/** Sooner than the agent's next comparison with the members, which would repair anything. */
 function soon<Value>(read: () => Value) {
-  return expect.poll(read, { timeout: 20_000, interval: 10 });
+  return pollWithin(20_000, read);
 }
 
 /** Dies between requests. A heartbeat that is still open could count after the test has moved the time. */
 class Agent extends SimulatedAgent {
   override async kill(): Promise<void> {
     this.isCutOff = true;
-    await Promise.allSettled(this.openRequests);
+    if (vi.isFakeTimers()) await advanceDuring(Promise.allSettled(this.openRequests));
     await super.kill();
   }
 }
@@ -40,6 +44,9 @@ function heartbeatOf(node: string): Command {
 }
 
 async function site() {
+  stopClock();
+  // This member is never behind. Its pause after a wrong token would not end while the clock stands still.
+  vi.spyOn(CatchUp.prototype, "attempt").mockResolvedValue(true);
   const teams = ["shop", "pay"].map((team) =>
     aToken(team, { read: ["services"], write: [`services:${team}-`, nodes] }),
   );
@@ -75,9 +82,9 @@ async function site() {
     },
     refusalOf: async (given: Partial<Simulated>) => {
       const agent = launch({ dataDir: null, ...given });
-      const warning = await waitFor(() => agent.warnings[0], { what: "the agent is refused" });
+      await soon(() => agent.warnings).not.toEqual([]);
       await agent.kill();
-      return warning;
+      return agent.warnings[0];
     },
     statuses: () =>
       member.registry
@@ -199,9 +206,9 @@ test("the first read after a long cut has the machine's own services", async () 
   member.advance(100_000);
   expect(statuses()).toContain("shop-web down");
   const path = "/v1/health/service/shop-web?passing";
-  const { body } = await agent.uplink.forward({ method: "GET", path, token: "shop" });
+  const { body } = await advanceDuring(agent.uplink.forward({ method: "GET", path, token: "shop" }));
   expect(JSON.parse(body.toString())).toHaveLength(1);
-}, 30_000);
+});
 
 test("only changes travel, and only the agent's own services are removed", async () => {
   const { start, statuses, ask } = await site();
@@ -228,7 +235,7 @@ test("the agent puts back a service and a node that the members have lost", asyn
   expect(agent.sent).toEqual(["changes", "claim", "service"]);
   expect((await ask("PUT", "/catalog/deregister", { Node: "Web-1" })).status).toBe(200);
   await soon(statuses).toEqual(bothUp);
-}, 30_000);
+});
 
 test("an operator's drain outlasts the agent's maintenance mode, a new definition and a long stop", async () => {
   const { start, statuses, drain, member, read } = await site();
@@ -270,6 +277,8 @@ test("a registration has only the rights of its own token, and its refusal holds
   const agent = await start({ token: "admin", services: [...refused, shopWeb] });
   member.refusals.push(new RollcallError("storage_full", "The quota is used up."));
   agent.change({ services: [...refused, shopWeb, aService("shop-big", "shop"), payWeb] });
+  // Before the clock moves, or a heartbeat could get the refusal.
+  await agent.uplink.settled();
   await soon(statuses).toEqual(bothUp);
   await soon(
     () => member.registry.instance({ ...nodesPlace, id: "Web-1" })!.declared.metadata,
@@ -412,4 +421,4 @@ test("a heartbeat that hangs does not hold up the next", async () => {
   member.advance(3_000);
   await soon(() => member.registry.nextDeadline()! - member.clusterNow()).toBe(6_000);
   expect(agent.warnings).toEqual([]);
-}, 30_000);
+});

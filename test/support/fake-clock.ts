@@ -1,7 +1,7 @@
 /** A fake clock for tests with real sockets. Timers and `performance.now()` stand still, however slow the machine is. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { vi } from "vitest";
+import { expect, vi } from "vitest";
 
 /** Call it before the test starts a server. The file also needs `afterEach(restoreClock)`. */
 export function stopClock(): void {
@@ -9,6 +9,13 @@ export function stopClock(): void {
     toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "performance"],
     // `node:timers/promises` too.
     fakeNodeBuiltins: true,
+  });
+  // Node's own runs on an internal timer, which cannot be faked.
+  vi.spyOn(AbortSignal, "timeout").mockImplementation((ms) => {
+    const timeout = new AbortController();
+    const reason = new DOMException("The operation was aborted due to timeout", "TimeoutError");
+    setTimeout(() => timeout.abort(reason), ms).unref();
+    return timeout.signal;
   });
 }
 
@@ -35,4 +42,16 @@ export async function advanceDuring<Result>(work: Promise<Result>): Promise<Resu
   work.then(end, end);
   await advanceUntil(() => hasEnded);
   return work;
+}
+
+/** `expect.poll` with a deadline on the fake clock: it moves between the attempts, and stops after `ms`. */
+export function pollWithin<Value>(ms: number, read: () => Value) {
+  const deadlineMs = performance.now() + ms;
+  const attempt = async (): Promise<Awaited<Value>> => {
+    const untilMs = Math.min(deadlineMs, performance.now() + 10 * msPerTurn);
+    await advanceUntil(() => performance.now() >= untilMs);
+    return await read();
+  };
+  // `expect.poll` itself moves a fake clock by its interval.
+  return expect.poll(attempt, { interval: 0 });
 }
