@@ -31,10 +31,8 @@ const quickClusters = ["leases", "readme"].map((name) => `real-clusters/${name}.
 /** The quick tests leave out these unit test files. */
 const longFiles = [
   // Exhaustive matrices.
-  "guarantees/matrix",
   "guarantees/odd-input",
   "guarantees/quotas",
-  "guarantees/reads",
   "links/copies",
   "links/key-copies",
   "links/nacos",

@@ -42,7 +42,7 @@ test("the page of exceptions has every cell without a test, and its reason", asy
   await expect([head, ...sections].join("\n")).toMatchFileSnapshot("exceptions.md");
 });
 
-test.for(cells)("%s", async ([, { protocol, driver, guarantee, oneCase }]) => {
+test.for(cells)("%s (long)", async ([, { protocol, driver, guarantee, oneCase }]) => {
   expect.hasAssertions();
   await rows[guarantee].check(driver as Parameters<Row["check"]>[0], protocol, oneCase);
 });

@@ -58,7 +58,7 @@ test("every route that may read finds the sample data, or is listed with a reaso
   expect(namesOf(all.filter(({ right }) => !right.showsData))).toEqual(showNoSample.toSorted());
 });
 
-test("a route about the member itself shows no data to a token for other names", async () => {
+test("a route about the member itself shows no data to a token for other names (long)", async () => {
   const { leader } = await aWorld(protocols, tokens);
   const reads = await readsAboutMember(leader);
   expect(reads.length).toBeGreaterThan(20);
@@ -69,7 +69,7 @@ test("a route about the member itself shows no data to a token for other names",
 });
 
 test.for(Object.values(readRows).map((row) => [row.sentence, row] as const))(
-  "every route: %s",
+  "every route: %s (long)",
   async ([, row]) => {
     const { world, all } = await withSamples();
     const excepted = Object.values(row.exceptions).flat();

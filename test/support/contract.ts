@@ -41,8 +41,6 @@ const rollcallHeaders = ["member", "leader", "term", "revision", "stale-ms", "re
 export class Contract {
   readonly #document: Document;
   readonly #schemas = new Map<string, z.ZodType>();
-  /** "METHOD template status" of every answer. */
-  readonly seen = new Set<string>();
 
   constructor(document: Document) {
     this.#document = document;
@@ -90,11 +88,10 @@ export class Contract {
       this.#schema({ $ref: "#/components/schemas/Problem" }).parse(body);
       mustHold(body.status === status, `its body says ${body.status}`);
     }
-    const template = this.#templateOf(path);
+    const template = this.templateOf(path);
     const operation = template === null ? undefined : this.#document.paths[template]?.[method.toLowerCase()];
     if (operation === undefined)
       return mustHold(status === 404 || status === 405, "nothing is documented there");
-    this.seen.add(`${method} ${template} ${status}`);
     const response = operation.responses[String(status)];
     mustHold(response !== undefined, "this status is not documented");
     if (type === "" || status === 304) return;
@@ -105,7 +102,7 @@ export class Contract {
   }
 
   /** The template with the fewest parameters that fits the path. */
-  #templateOf(path: string): string | null {
+  templateOf(path: string): string | null {
     const [plain = ""] = path.split("?");
     const fitting = Object.keys(this.#document.paths).filter((template) =>
       new RegExp(`^${template.replaceAll(".", "\\.").replaceAll(/\{\w+\}/g, "[^/]+")}$`).test(plain),
