@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { RollcallError } from "../../src/base/lib/errors.ts";
 import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
 import { CatchUp } from "../../src/serving/catch-up.ts";
 import { keyRoots } from "../../src/state/keyspace/model.ts";
@@ -275,10 +274,8 @@ test("a registration has only the rights of its own token, and its refusal holds
   const { start, statuses, member } = await site();
   const refused = [aService("pay-a", "shop"), aService("pay-b", ""), aService("pay-c", "wrong")];
   const agent = await start({ token: "admin", services: [...refused, shopWeb] });
-  member.refusals.push(new RollcallError("storage_full", "The quota is used up."));
+  member.commit({ kind: "setQuota", scope: "token", name: "shop", instances: 1, bytes: null });
   agent.change({ services: [...refused, shopWeb, aService("shop-big", "shop"), payWeb] });
-  // Before the clock moves, or a heartbeat could get the refusal.
-  await agent.uplink.settled();
   await soon(statuses).toEqual(bothUp);
   await soon(
     () => member.registry.instance({ ...nodesPlace, id: "Web-1" })!.declared.metadata,
