@@ -2,19 +2,24 @@
 
 import { decode, encode, type Packet } from "dns-packet";
 import fc from "fast-check";
-import { expect, onTestFinished, test } from "vitest";
+import { afterEach, expect, onTestFinished, test } from "vitest";
 import { DnsForwarder } from "../../src/agent/forward/dns.ts";
 import { Failover } from "../../src/agent/forward/failover.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { dnsRoute } from "../../src/protocols/dns/over-http.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
+import { restoreClock, stopClock } from "../support/fake-clock.ts";
 
 const edns = { additionals: [{ type: "OPT", name: ".", udpPayloadSize: 4_096 }] } as Packet;
 const queryFor = (name: string, more: Packet = {}) =>
   encode({ id: 1, questions: [{ name, type: "A" }], ...more });
 
+afterEach(restoreClock);
+
 async function start(instances = 1) {
+  // If the member is late, the agent gives its last answer.
+  stopClock();
   const consul = await serveConsul();
   const routes = [...consulRoutes("dc1"), dnsRoute(["consul"], "dc1")];
   const port = await consul.server.open({ host: "127.0.0.1", port: 0 }, routes);

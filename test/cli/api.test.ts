@@ -164,6 +164,12 @@ test("a command that gets no answer says what is wrong while it waits", async ()
   expect(noted).toMatch(/^No answer yet; waiting up to 2 s .*\nNo member answers .*accepts connections, but/);
 });
 
+test("doctor gives up on a silent member after --timeout", async () => {
+  const { url } = await fakeApi(() => ({ instead: "hang" }));
+  const { noted } = await onFakeClock("doctor", "-s", url, "--timeout", "2s");
+  expect(noted).toMatch(/No member answers .* silent for [23](\.\d)? s/);
+});
+
 test("a slow command does not say that no member answers, when a member only wants a token", async () => {
   const { url } = await fakeApi((question) =>
     question === "GET /v1/sign-in"

@@ -198,7 +198,7 @@ test("while cluster time stands still, a lock delay counts from when the member 
   const { core, acquire } = await afterEndOfSession("30s");
   const note = vi.spyOn(core.shared(LockDelays), "note");
   countLockDelays(core);
-  await vi.waitFor(() => expect(note).toHaveBeenCalled(), 10_000);
+  await expect.poll(() => note).toHaveBeenCalled();
   const now = performance.now.bind(performance);
   const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 15_000);
   onTestFinished(() => clock.mockRestore());

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { storeEndpoints } from "../../../src/protocols/native/endpoints.ts";
 import { serveConsul } from "./serve-consul.ts";
 
@@ -7,6 +7,8 @@ const writers = 100;
 
 /** Nothing commits until all requests have arrived. From then on, each commit takes what was submitted meanwhile. */
 async function withSlowCommits() {
+  // The deadline of the first write must not pass while the others arrive.
+  vi.spyOn(performance, "now").mockReturnValue(performance.now());
   const served = await serveConsul({ gateways: storeEndpoints });
   const { member, core } = served;
   const submit = member.submit.bind(member);

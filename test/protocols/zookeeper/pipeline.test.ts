@@ -99,7 +99,7 @@ test("after a write with an unknown outcome, no later write is committed", async
   const lost = Promise.withResolvers<never>();
   const submit = vi.spyOn(member, "submit").mockReturnValueOnce(lost.promise);
   const first = client.create("/a");
-  await vi.waitUntil(() => submit.mock.calls.length > 0);
+  await expect.poll(() => submit).toHaveBeenCalled();
   const all = outcomes([first, client.create("/b")]);
   lost.reject(new RollcallError("commit_timeout", "The leader is gone.", { outcome: "unknown" }));
   expect(await all).toEqual(["disconnected", "disconnected"]);

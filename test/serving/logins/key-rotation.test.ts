@@ -48,7 +48,15 @@ describe.each(["keysUrl", "keysFile"] as const)("with %s", (source) => {
     "a new key with %s works at once, and the old key until it is withdrawn",
     async (_what, oldId, newId) => {
       const [old, next] = [newKey(oldId), newKey(newId)];
-      const { publish, logInWith, works } = await start(source, old);
+      const { publish, works, ...world } = await start(source, old);
+      // Skips the pause between two loads of the keys. The last two tests wait for it.
+      const now = performance.now.bind(performance);
+      let skippedMs = 0;
+      vi.spyOn(performance, "now").mockImplementation(() => now() + skippedMs);
+      const logInWith = (key: Key) => {
+        skippedMs += 1_000;
+        return world.logInWith(key);
+      };
       const { secret } = (await logInWith(old)).json;
       publish(old, next);
       expect([(await logInWith(next)).status, (await logInWith(old)).status]).toEqual([201, 201]);
