@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
+import { freePorts } from "../support/free-ports.ts";
 
 export interface FakeAnswer {
   readonly status?: number;
@@ -65,9 +66,6 @@ export async function fakeApi(answer: (question: string, times: number) => FakeA
 
 /** The URL of a port on which nobody answers. */
 export async function nobody(): Promise<string> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  await new Promise<void>((resolve) => server.close(() => resolve()));
+  const [port] = await freePorts(1);
   return `http://127.0.0.1:${port}`;
 }

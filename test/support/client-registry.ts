@@ -3,6 +3,7 @@
 import { onTestFinished } from "vitest";
 import { Registry, type RegistryEnvironment, type RegistryOptions } from "../../src/client/registry.ts";
 import { TestRegistry } from "../../src/client/testing.ts";
+import { freePortRun } from "./free-ports.ts";
 
 /**
  * The client draws zeros: it begins at n1, takes the next one in order, and never waits between rounds. Its
@@ -13,7 +14,8 @@ export async function startClient(
   options: Partial<RegistryOptions> = {},
   environment: Partial<RegistryEnvironment> = {},
 ): Promise<{ readonly fake: TestRegistry; readonly registry: Registry }> {
-  const fake = await TestRegistry.start(members);
+  // Tests kill and revive n1, and no other server may get its port meanwhile.
+  const fake = await TestRegistry.start(members, await freePortRun([0]));
   fake.renewAfterMs = 50;
   const unhurried = { timeoutMs: 60_000, attemptTimeoutMs: 60_000, watchIdleMs: 60_000 };
   const registry = new Registry(

@@ -4,8 +4,8 @@
  */
 
 import { createServer, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
+import { freePortRun } from "./free-ports.ts";
 
 export interface Provider {
   readonly port: number;
@@ -28,9 +28,11 @@ export async function startProvider(
     if (wish === "break") response.destroy();
     else response.writeHead(wish).end(name);
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  // Tests call a provider after it has stopped, so no other server may get its port.
+  const port = await freePortRun([0]);
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   onTestFinished(() => stop(server));
-  return { port: (server.address() as AddressInfo).port, seen, stop: () => stop(server) };
+  return { port, seen, stop: () => stop(server) };
 }
 
 async function stop(server: Server): Promise<void> {

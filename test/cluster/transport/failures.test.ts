@@ -11,7 +11,8 @@ import { append, appendIndexes, areConnected, heartbeat, introduce, rounds, star
 import { call, handshakeOf, headersOf, startImpostor } from "./raw.ts";
 
 test("kill -9 of a peer is noticed by the end of its stream, once", async () => {
-  const n1 = await startPeer("n1");
+  // So that silence cannot end the stream.
+  const n1 = await startPeer("n1", { limits: { linkHeartbeatMs: 60_000 } });
   const n2 = await startChild("n2", [n1.member]);
   n1.network.setPeers([n1.member, n2.member]);
   await eventually("it is connected", () => n1.network.connection("n2").connected);

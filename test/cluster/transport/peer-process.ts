@@ -6,6 +6,7 @@ import { silentLogger } from "../../../src/base/observability/logger.ts";
 import type { Member } from "../../../src/cluster/raft/types.ts";
 import { HttpPeerNetwork } from "../../../src/cluster/transport/http-peer-network.ts";
 import type { TransportLimits } from "../../../src/cluster/transport/limits.ts";
+import { freePortRun } from "../../support/free-ports.ts";
 
 export interface PeerProcessSettings {
   readonly id: string;
@@ -21,7 +22,7 @@ const incarnation = `${id}-first`;
 
 const network = new HttpPeerNetwork({
   self: { id, incarnation, version: "0.0.1" },
-  listen: { host: "127.0.0.1", port: 0 },
+  listen: { host: "127.0.0.1", port: await freePortRun([0]) },
   peers: [],
   secret: null,
   logger: silentLogger,

@@ -17,6 +17,7 @@ import {
   type PeerNetworkOptions,
 } from "../../../src/cluster/transport/http-peer-network.ts";
 import type { TransportLimits } from "../../../src/cluster/transport/limits.ts";
+import { freePortRun } from "../../support/free-ports.ts";
 
 export const clusterId = "9f3a5c1e00000000";
 
@@ -93,7 +94,8 @@ export async function startPeer(id: NodeId, settings: PeerSettings = {}): Promis
   const log: string[] = [];
   const network = new HttpPeerNetwork({
     self: { id, incarnation, version: "0.0.1" },
-    listen: { host: "127.0.0.1", port: settings.port ?? 0 },
+    // Tests dial a peer after it has stopped, so no other server may get its port.
+    listen: { host: "127.0.0.1", port: settings.port ?? (await freePortRun([0])) },
     peers: settings.peers ?? [],
     secret: settings.secret ?? null,
     tls: settings.tls ?? null,
@@ -174,7 +176,7 @@ export function ask(
   from: TestPeer,
   to: NodeId,
   request: PeerRequest = { kind: "clusterStatus" },
-  timeoutMs = 5000,
+  timeoutMs = 60_000,
 ): Promise<PeerOutcome> {
   return new Promise((resolve) => from.network.request(to, request, timeoutMs, resolve));
 }

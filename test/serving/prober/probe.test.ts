@@ -14,13 +14,11 @@ import { checkOf } from "../../../src/protocols/consul/check-definitions.ts";
 import type { ProbeCheck } from "../../../src/state/registry/checks.ts";
 import { certificatesFor } from "../../support/certificates.ts";
 import { httpCheck, tcpCheck } from "../../support/checks.ts";
+import { freePortRun } from "../../support/free-ports.ts";
 import { listen, oddTargets, targetsOfNewerConsul } from "../../support/odd-targets.ts";
 
 async function closedPort(): Promise<number> {
-  const server = createServer();
-  const port = await listen(server);
-  await new Promise((resolve) => server.close(resolve));
-  return port;
+  return freePortRun([0]);
 }
 
 /** As in "passing: HTTP 200 OK". */
