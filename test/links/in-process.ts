@@ -1,13 +1,16 @@
 /** A link in the test's own process, between members without a cluster. */
 
 import { onTestFinished } from "vitest";
+import { machineClock } from "../../src/client/clock.ts";
 import { Registry } from "../../src/client/registry.ts";
+import * as timers from "../../src/client/timers.ts";
 import { linkOf } from "../../src/api/diagnosis/links.ts";
 import { linksNamespace } from "../../src/base/lib/link-marks.ts";
 import { LinkProcess } from "../../src/links/link.ts";
 import { checkSettings, defaultSettings, type LinkSettings } from "../../src/links/settings.ts";
 import type { LinkContext } from "../../src/links/context.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
+import { startStopwatch } from "../support/running-time.ts";
 
 type Given = Partial<LinkSettings> & Pick<LinkSettings, "url">;
 
@@ -17,7 +20,10 @@ export function linkContext(
   more: Partial<Omit<LinkContext, "name" | "registry">> = {},
 ): LinkContext {
   const { token = null } = more;
-  const registry = new Registry({ servers: server, token: token ?? undefined, deregisterOnExit: false });
+  // In a stall the link would give up its leadership. It could not lead again, because here no lease runs out by itself.
+  const now = startStopwatch();
+  const clock = machineClock(true, { ...timers, now, uptime: now });
+  const registry = new Registry({ servers: server, token: token ?? undefined, deregisterOnExit: false }, { clock });
   onTestFinished(() => registry.close());
   const credentials = { tls: {}, user: "", secret: async () => null };
   return { name, registry, token, credentials, logger: silentLogger, ...more };

@@ -50,8 +50,7 @@ export async function startRollcall(protocol?: ProtocolName, tokens?: Tokens): P
   await cluster.ready();
   const token = tokens === undefined ? [] : ["--token", "link"];
   const url = member.clientUrl;
-  const command: Rollcall["command"] = (...args) =>
-    rollcall([...token, ...args, "--server", url], { NODE_COMPILE_CACHE: compileCache });
+  const command: Rollcall["command"] = (...args) => rollcall([...token, ...args, "--server", url]);
   return {
     cluster,
     url,

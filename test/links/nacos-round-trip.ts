@@ -17,6 +17,7 @@ import { freePorts } from "../support/free-ports.ts";
 import type { Fields } from "../support/nacos-client.ts";
 import { checkAsyncProperty } from "../support/property.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
+import { pollFor } from "../support/running-time.ts";
 
 type Parameters = Record<string, string | number | boolean>;
 
@@ -104,7 +105,7 @@ export async function linkTo(old: NacosAt, keys: readonly string[] = [], pollMs 
 }
 
 export const expectSoon = <Value>(read: () => Promise<Value>) =>
-  expect.poll(read, { timeout: 14_000, interval: 25 });
+  pollFor(14_000, read);
 
 /** Not shrunk, because each failing attempt waits for its timeout. */
 const batchOf = <Item>(size: number, item: fc.Arbitrary<Item>) =>
@@ -261,7 +262,7 @@ export async function expectReturnAfterEdit(old: NacosAt, edit: Parameters): Pro
   await expectSoon(() => old.instances(name.serviceName)).toMatchObject([edit]);
 
   await home.ask("DELETE", "ns/instance", name);
-  await expect.poll(() => origins(old), { timeout: 30_000 }).toEqual([]);
+  await pollFor(30_000, () => origins(old)).toEqual([]);
   await old.ask("POST", "ns/instance", registration);
   await expectSoon(() => origins(home)).toEqual(["old"]);
   expect(await origins(old)).toEqual([undefined]);

@@ -8,6 +8,7 @@ import { Listing } from "../../src/links/listing.ts";
 import { createRecord, recordFor } from "../../src/links/record.ts";
 import { defaultSettings, withDefaultNamespace } from "../../src/links/settings.ts";
 import { serve } from "../protocols/native/harness.ts";
+import { pollFor } from "../support/running-time.ts";
 import { linkContext } from "./in-process.ts";
 import {
   expectEqualConfigurations,
@@ -55,7 +56,7 @@ test("a failing registration keeps the copy of its provider out only until Nacos
   expect(await old.instances("web")).toMatchObject([{ healthy: false }]);
 
   await old.ask("DELETE", "ns/instance", web);
-  await expect.poll(() => old.instances("web"), { timeout: 5_000 }).toMatchObject([{ healthy: true }]);
+  await pollFor(5_000, () => old.instances("web")).toMatchObject([{ healthy: true }]);
 });
 
 test("the last provider's copy goes, although its successor's copy was written since the last poll", async () => {
@@ -67,7 +68,7 @@ test("the last provider's copy goes, although its successor's copy was written s
   await expectSoon(() => old.instances("web")).toHaveLength(2);
 
   await old.ask("DELETE", "ns/instance", web);
-  await expect.poll(() => home.instances("web"), { timeout: 5_000 }).toMatchObject([{ port: 2 }]);
+  await pollFor(5_000, () => home.instances("web")).toMatchObject([{ port: 2 }]);
 });
 
 test("the copy of a namespace's only provider goes at once", async () => {

@@ -13,6 +13,7 @@ import type { MachineView } from "../../src/state/machine/view.ts";
 import { linkContext, startLink } from "../links/in-process.ts";
 import { serve } from "./native/harness.ts";
 import { listen, serveHttp } from "./nacos/serve-nacos.ts";
+import { pollFor } from "../support/running-time.ts";
 
 const host = "10.0.0.1";
 
@@ -286,7 +287,7 @@ test.each(["consul", "nacos"])(
       url: `${protocol}://127.0.0.1:${protocol === "consul" ? new URL(consulUrl).port : httpPort}`,
     });
     const copies = async () => (await context.registry.discover("web")).instances;
-    await expect.poll(async () => weightsOf(await copies()), { timeout: 10_000 }).toEqual([1, 1, 1, 6]);
+    await pollFor(10_000, async () => weightsOf(await copies())).toEqual([1, 1, 1, 6]);
     expect(JSON.stringify(await copies())).not.toContain("rollcall-weight");
   },
 );

@@ -6,6 +6,7 @@ import { steadyLeader, TestCluster, type ClusterAnswer } from "../support/cluste
 import { rollcall } from "../support/command.ts";
 import type { MemberProcess } from "../support/member-process.ts";
 import { Registry } from "../../src/client/registry.ts";
+import { startStopwatch } from "../support/running-time.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 test(
@@ -61,15 +62,16 @@ test(
 
     const registry = new Registry({ servers });
     const writes = { count: 0, longestMs: 0, failures: [] as unknown[], isOver: false };
+    const elapsedMs = startStopwatch();
     const write = async (): Promise<void> => {
       while (!writes.isOver) {
-        const startedAtMs = performance.now();
+        const startedAtMs = elapsedMs();
         const body = { host: "127.0.0.1", port: 1 + (writes.count % 60_000) };
         await registry
           .call({ method: "PUT", path: "/v1/services/shop/instances/a", body })
           .catch((error: unknown) => writes.failures.push(error));
         writes.count += 1;
-        writes.longestMs = Math.max(writes.longestMs, performance.now() - startedAtMs);
+        writes.longestMs = Math.max(writes.longestMs, elapsedMs() - startedAtMs);
       }
     };
     const writing = write();

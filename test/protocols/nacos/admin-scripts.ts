@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import { expect } from "vitest";
 import type { Fields } from "../../support/nacos-client.ts";
+import { pollFor } from "../../support/running-time.ts";
 
 type Parameters = Record<string, string>;
 
@@ -92,7 +93,7 @@ export const adminScripts: Record<string, (admin: ReturnType<typeof adminAt>) =>
     const service = { groupName: "G", serviceName: "cart" };
     const instance = { ...service, ip: "127.0.0.1", port: "1" };
     const soon = (path: string, parameters: Parameters) =>
-      expect.poll(() => data("GET", path, parameters), { timeout: 10_000 });
+      pollFor(10_000, () => data("GET", path, parameters));
     expect(await failure("GET", "ns/service", service)).toEqual([400, 21_008]);
     expect(await data("POST", "ns/service", { ...service, ephemeral: "true", metadata: "a=b" })).toBe("ok");
     await soon("ns/service", service).toMatchObject({ ...service, namespaceId, metadata: { a: "b" } });
