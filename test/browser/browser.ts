@@ -61,11 +61,12 @@ export function expectShown(what: Locator): Promise<void> {
 /** Checks what is on the screen against WCAG 2.2 AA, in light and in dark. */
 export async function expectAccessible(page: Page): Promise<void> {
   const rules = { light: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"], dark: ["color-contrast"] };
+  // As an evaluated text, because the page's content security policy allows no inline script.
+  if (!(await page.evaluate(`"axe" in window`))) await page.evaluate(`${axe.source}; null`);
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
-    // As an evaluated text, because the page's content security policy allows no inline script.
     const violations = await page.evaluate(
-      `${axe.source}; axe.run({ runOnly: ${JSON.stringify(rules[colorScheme])} }).then(({ violations }) => violations.map(({ id, nodes }) => id + ": " + nodes.map(({ html }) => html).join(" ")))`,
+      `axe.run({ runOnly: ${JSON.stringify(rules[colorScheme])}, resultTypes: ["violations"] }).then(({ violations }) => violations.map(({ id, nodes }) => id + ": " + nodes.map(({ html }) => html).join(" ")))`,
     );
     expect(violations, colorScheme).toEqual([]);
   }

@@ -9,7 +9,11 @@ const getCluster = TestCluster.forFile({ flags: steadyLeader });
 test("a service's page shows who discovers it at any member", async (context) => {
   const page = await openPage(context);
   const [first, second] = getCluster().members;
-  await getCluster().request(first!, "PUT", "/v1/services/web/instances/a", { host: "127.0.0.1", port: 80 });
+  await getCluster().request(first!, "PUT", "/v1/services/web/instances/a", {
+    host: "127.0.0.1",
+    port: 80,
+    ttlMs: 600_000,
+  });
   await fetch(`${second!.clientUrl}/text/web`);
   await fetch(`${second!.clientUrl}/eureka/apps`);
   await page.goto(`${first!.clientUrl}/#/services/default/web`);
@@ -52,6 +56,7 @@ test("a service that only the console has looked at has no consumer", async (con
   await getCluster().request(member, "PUT", "/v1/namespaces/x/services/old/instances/a", {
     host: "127.0.0.1",
     port: 80,
+    ttlMs: 600_000,
   });
   await page.goto(`${member.clientUrl}/#/services/x/old/consumers`);
   await expectShown(page.getByText("No client has discovered this service"));

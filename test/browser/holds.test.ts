@@ -9,26 +9,18 @@ test("when the whole fleet goes silent, the console marks the held instances and
   const page = await openPage(context);
   const cluster = getCluster();
   const member = cluster.member("n1");
-  await Promise.all(
-    Array.from({ length: 12 }, (_, i) =>
-      cluster.request(member, "PUT", `/v1/services/s${i % 4}/instances/i${i}`, {
-        host: `127.0.1.${i + 1}`,
-        port: 80,
-        ttlMs: 3_000,
-      }),
-    ),
-  );
-  // Only providers that have renewed count as fallen silent.
-  await Promise.all(
-    Array.from({ length: 12 }, (_, i) =>
-      cluster.request(member, "POST", `/v1/services/s${i % 4}/instances/i${i}/renew`),
-    ),
-  );
+  const keys = Array.from({ length: 12 }, (_, i) => ({ service: `s${i % 4}`, id: `i${i}` }));
+  // Only providers that have renewed count as fallen silent. In one request, so that no lease runs out before that.
+  const operations = [
+    ...keys.map((key, i) => ({ op: "register", ...key, host: `127.0.1.${i + 1}`, port: 80, ttlMs: 3_000 })),
+    ...keys.map((key) => ({ op: "renew", ...key })),
+  ];
+  expect((await cluster.request(member, "POST", "/v1/batch", { operations })).status).toBe(200);
   await page.goto(member.clientUrl);
   await expectShown(page.getByText(/Expiry is held in the namespace default, .* 12 overdue instances/));
   await expectShown(page.getByRole("heading", { name: "4 of 4 services need attention" }));
   await expectAccessible(page);
-  await expect.poll(() => member.log, { timeout: 10_000 }).toContain("expiry is held");
+  await expect.poll(() => member.log).toContain("expiry is held");
   expect(member.log).not.toContain("mass-expiry");
 
   await page.getByRole("link", { name: /^s0 3 held/ }).click();

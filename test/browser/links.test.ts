@@ -19,7 +19,7 @@ test("the console says what is left at the old registry, and leaves the last wor
 
   await fetch(`${home.url}/v1/services/web/instances/moved`, {
     method: "PUT",
-    body: JSON.stringify({ host: "10.0.0.1", port: 1 }),
+    body: JSON.stringify({ host: "10.0.0.1", port: 1, ttlMs: 600_000 }),
   });
   await stopProvider();
   await expectShown(page.getByText("Nothing that the link follows is left"));

@@ -110,7 +110,11 @@ test("an administrator creates, changes, rotates and revokes a token, and the au
 
 test("a team sees its own part, is told what it may not see, and needs no token for the manual", async (context) => {
   const { page, url, statusOf } = await setUp(context);
-  await statusOf("admin", "PUT", "/v1/services/pay/instances/a1", { host: "127.0.0.1", port: 80 });
+  await statusOf("admin", "PUT", "/v1/services/pay/instances/a1", {
+    host: "127.0.0.1",
+    port: 80,
+    ttlMs: 600_000,
+  });
   for (const key of ["team/a", "pay/a"])
     await statusOf("admin", "PUT", `/v1/keys/etcd/value?key=${key}`, { value: "" });
   await page.goto(`${url}/#/manual/concepts`);
