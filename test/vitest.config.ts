@@ -3,6 +3,7 @@
 // `npm run unit -- raft` runs the files whose path contains "raft".
 
 import { globSync, readFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { configDefaults, defineConfig, type Plugin } from "vitest/config";
@@ -87,7 +88,15 @@ export default defineConfig({
         test: { name: "unit", include: sharedFiles, isolate: false, env: withoutSavedLogins },
       },
       { extends: true, test: { name: "unit-isolated", include: isolatedFiles, env: withoutSavedLogins } },
-      { extends: true, test: { name: "planted", include: [plantedBugs], testTimeout: 300_000 } },
+      {
+        extends: true,
+        test: {
+          name: "planted",
+          include: [plantedBugs],
+          testTimeout: 300_000,
+          maxConcurrency: availableParallelism(),
+        },
+      },
       {
         extends: true,
         test: {

@@ -44,7 +44,7 @@ export async function huntMutants({
 /** A seed that fails without the mutant as well proves nothing, so the hunt goes on after it. */
 async function hunt(mutant: Mutant, base: number, seedsMax: number): Promise<Finding> {
   if (mutant.unitTest !== undefined)
-    return { seeds: unitTestFinds(mutant) ? 0 : null, how: mutant.unitTest.file };
+    return { seeds: (await unitTestFinds(mutant)) ? 0 : null, how: mutant.unitTest.file };
   let seedsRun = 0;
   while (seedsRun < seedsMax) {
     const run = await runHunter(mutant, base + seedsRun, seedsMax - seedsRun);

@@ -8,13 +8,16 @@ import { readRows } from "./read-rows.ts";
 
 const allRows = { ...rows, ...readRows };
 
-test.each(Object.keys(bugs) as (keyof typeof bugs)[])("the row %s catches its bug", (row) => {
-  const { name, caughtBy, error } = bugs[row];
-  const title = `^${caughtBy}: ${allRows[row].sentence}`;
-  const { failures, output } = runPlanted(name, [
-    `guarantees/${row in rows ? "matrix" : "reads"}.test`,
-    "-t",
-    title,
-  ]);
-  expect(failures, output).toMatch(error);
-});
+test.concurrent.each(Object.keys(bugs) as (keyof typeof bugs)[])(
+  "the row %s catches its bug",
+  async (row) => {
+    const { name, caughtBy, error } = bugs[row];
+    const title = `^${caughtBy}: ${allRows[row].sentence}`;
+    const { failures, output } = await runPlanted(name, [
+      `guarantees/${row in rows ? "matrix" : "reads"}.test`,
+      "-t",
+      title,
+    ]);
+    expect(failures, output).toMatch(error);
+  },
+);

@@ -8,7 +8,6 @@ import { certificatesFor } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { rollcall } from "../support/command.ts";
 import { freePortRun } from "../support/free-ports.ts";
-import { compileCache } from "../support/member-process.ts";
 
 const gateways = ["consul", "nacos", "etcd", "zookeeper"];
 
@@ -50,7 +49,6 @@ test("a link reads every kind of registry over TLS with its secret, and never wi
     const { status, stdout, stderr } = await rollcall(
       ["link", "run", "old", old.urlOf(kind), "--dry-run", "--remote-user", "link", ...keys, ...options],
       {
-        NODE_COMPILE_CACHE: compileCache,
         ROLLCALL_SERVER: home.server,
         ROLLCALL_TOKEN: home.token,
         ROLLCALL_CA_FILE: home.file("ca.crt"),

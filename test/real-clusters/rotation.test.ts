@@ -10,7 +10,7 @@ import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { rollcall } from "../support/command.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { TestIssuer } from "../support/issuer.ts";
-import { compileCache, type MemberProcess } from "../support/member-process.ts";
+import type { MemberProcess } from "../support/member-process.ts";
 import { ShellProcess } from "../support/shell-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
@@ -37,7 +37,6 @@ test(
         ROLLCALL_SERVER: servers.join(),
         ROLLCALL_CA_FILE: file("clients-ca.crt"),
         ROLLCALL_TOKEN: cluster.token!,
-        NODE_COMPILE_CACHE: compileCache,
       };
       const { status, stdout, stderr } = await rollcall([...args, "--timeout", "30s"], environment);
       if (status !== 0 && args[0] !== "doctor") throw new Error(stderr);

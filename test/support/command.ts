@@ -2,6 +2,7 @@
 
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { compileCache } from "./member-process.ts";
 
 const entryPoint = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
@@ -17,7 +18,8 @@ export function rollcall(
   env: Readonly<Record<string, string>> = {},
 ): Promise<CommandResult> {
   return new Promise((resolve) => {
-    const options = { env: { PATH: process.env["PATH"] ?? "", ...env }, timeout: 200_000 };
+    const usual = { PATH: process.env["PATH"] ?? "", NODE_COMPILE_CACHE: compileCache };
+    const options = { env: { ...usual, ...env }, timeout: 200_000 };
     const argv = ["--disable-warning=ExperimentalWarning", entryPoint, ...args];
     const child = execFile(process.execPath, argv, options, (_error, stdout, stderr) => {
       resolve({ status: child.exitCode ?? -1, stdout, stderr });

@@ -33,7 +33,7 @@ test.each([
 
 test.each(mutants.filter(({ unitTest }) => unitTest !== undefined))(
   "the mutant that $name is found by $unitTest.file (long)",
-  (mutant) => {
-    expect(unitTestFinds(mutant)).toBe(true);
+  async (mutant) => {
+    expect(await unitTestFinds(mutant)).toBe(true);
   },
 );

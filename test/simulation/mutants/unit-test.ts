@@ -1,6 +1,6 @@
 /** Runs unit tests with a bug planted. `test/vitest.config.ts` replaces the text. */
 
-import { spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Mutant } from "./mutant.ts";
 
@@ -10,28 +10,27 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
  * `failures`: the message and the difference of each failure, without the source lines that the output quotes. Without
  * the bug the tests pass, as every run of the unit tests shows.
  */
-export function runPlanted(
+export async function runPlanted(
   name: string,
   args: readonly string[],
-): { readonly failures: string; readonly output: string } {
-  const { stdout, stderr } = spawnSync("npm", ["run", "unit", "--", ...args], {
-    cwd: root,
-    encoding: "utf8",
-    env: {
-      ...process.env,
-      NO_COLOR: "1",
-      FORCE_COLOR: undefined,
-      PLANTED_MUTANT: name,
-      TEST_REPORT: undefined,
-    },
+): Promise<{ readonly failures: string; readonly output: string }> {
+  const env = {
+    ...process.env,
+    NO_COLOR: "1",
+    FORCE_COLOR: undefined,
+    PLANTED_MUTANT: name,
+    TEST_REPORT: undefined,
+  };
+  const output = await new Promise<string>((resolve) => {
+    const done = (_error: unknown, stdout: string, stderr: string): void => resolve(stdout + stderr);
+    execFile("npm", ["run", "unit", "--", ...args], { cwd: root, env }, done).stdin?.end();
   });
-  const output = stdout + stderr;
   const failures = [...output.matchAll(/^ FAIL .* > .*\n([^]*?)^(?: ❯ |⎯)/gm)].map(([, text]) => text);
   return { failures: failures.join(""), output };
 }
 
-export function unitTestFinds({ name, unitTest }: Mutant): boolean {
+export async function unitTestFinds({ name, unitTest }: Mutant): Promise<boolean> {
   if (unitTest === undefined) return false;
   const { file, only, error } = unitTest;
-  return error.test(runPlanted(name, only === undefined ? [file] : [file, "-t", only]).failures);
+  return error.test((await runPlanted(name, only === undefined ? [file] : [file, "-t", only])).failures);
 }
