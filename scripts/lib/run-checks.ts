@@ -97,17 +97,18 @@ function whenOf(step: Step): string {
   return isIn("all", step) ? " (with --all)" : " (only with --only)";
 }
 
-const help = `Usage: ./scripts/test [--all] [--only STEP] ...
+const help = `Usage: ./scripts/test [--all] [--only STEP] [--except STEP] ...
 
 Runs the static checks, the unit tests without the long ones, a short simulation and a few real clusters.
 That needs only Node and npm.
 A test that lacks something on this machine, such as curl or openssl, is listed as "not run".
 The last line is \`N passed, N failed\`.
 
-  --all         the whole of each step. A test fails if it lacks the git history, or a program that .ci/run installs.
-                Only a test that needs Linux or the right to mount can be "not run"
-  --only STEP   run only this step, and the whole of it. Can be repeated
-  --help        this text
+  --all           the whole of each step. A test fails if it lacks the git history, or a program that .ci/run installs.
+                  Only a test that needs Linux or the right to mount can be "not run"
+  --only STEP     run only this step, and the whole of it. Can be repeated
+  --except STEP   leave out this step. Can be repeated
+  --help          this text
 
 Steps:
 ${steps.map((step) => `  ${step.name.padEnd(15)}${step.what}${whenOf(step)}`).join("\n")}
@@ -122,7 +123,8 @@ function refuse(message: string): never {
 
 function readOptions(): { readonly tier: Tier; readonly chosen: readonly Step[] } {
   const flag = { type: "boolean" } as const;
-  const options = { only: { type: "string", multiple: true }, all: flag, help: flag } as const;
+  const list = { type: "string", multiple: true } as const;
+  const options = { only: list, except: list, all: flag, help: flag } as const;
   let values;
   try {
     ({ values } = parseArgs({ options }));
@@ -133,12 +135,13 @@ function readOptions(): { readonly tier: Tier; readonly chosen: readonly Step[] 
     console.log(help);
     process.exit(0);
   }
-  const { only, all = false } = values;
+  const { only, except = [], all = false } = values;
   const names = steps.map((step) => step.name);
-  const unknown = only?.find((name) => !names.includes(name));
+  const unknown = [...(only ?? []), ...except].find((name) => !names.includes(name));
   if (unknown !== undefined) refuse(`there is no step "${unknown}". The steps are ${names.join(", ")}.`);
   const tier = all ? "all" : only === undefined ? "quick" : "named";
-  return { tier, chosen: steps.filter((step) => only?.includes(step.name) ?? isIn(tier, step)) };
+  const wanted = steps.filter((step) => only?.includes(step.name) ?? isIn(tier, step));
+  return { tier, chosen: wanted.filter(({ name }) => !except.includes(name)) };
 }
 
 const { tier, chosen } = readOptions();
