@@ -551,6 +551,6 @@ async function play(all: readonly Step[]): Promise<void> {
   for (const { body } of snapshot().services) expect(await listed(body.ID)).toEqual(await reported(body.ID));
 }
 
-test("after any requests, reloads, rotations and outages, consumers see what the agent reports, or a problem says why not", async () => {
+test("after any requests, reloads, rotations and outages, consumers see what the agent reports, or a problem says why not (long)", async () => {
   await checkAsyncProperty("agent/consent", 8, fc.array(steps, { minLength: 15, maxLength: 30 }), play);
 });

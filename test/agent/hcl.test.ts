@@ -87,7 +87,7 @@ test("a block that is cut off anywhere is refused", () => {
   });
 });
 
-test("a damaged service is read, or refused with one of its lines", () => {
+test("a damaged service is read, or refused with one of its lines (long)", () => {
   const samples = [
     'name = "web"\nport = 80\nmeta { a = "${b}\\u00e4" }\ncheck { http = "http://a:1/b"\ninterval = "1s" }',
     '{"name":"web",\n"tags":["a"],\n"checks":[{"tcp":"a:1","interval":"1s"},{"ttl":"5s"}]}',

@@ -23,7 +23,10 @@ export function linkContext(
   // In a stall the link would give up its leadership. It could not lead again, because here no lease runs out by itself.
   const now = startStopwatch();
   const clock = machineClock(true, { ...timers, now, uptime: now });
-  const registry = new Registry({ servers: server, token: token ?? undefined, deregisterOnExit: false }, { clock });
+  const registry = new Registry(
+    { servers: server, token: token ?? undefined, deregisterOnExit: false },
+    { clock },
+  );
   onTestFinished(() => registry.close());
   const credentials = { tls: {}, user: "", secret: async () => null };
   return { name, registry, token, credentials, logger: silentLogger, ...more };

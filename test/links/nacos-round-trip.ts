@@ -104,8 +104,7 @@ export async function linkTo(old: NacosAt, keys: readonly string[] = [], pollMs 
   return { served, home, context, settings, link, notes };
 }
 
-export const expectSoon = <Value>(read: () => Promise<Value>) =>
-  pollFor(14_000, read);
+export const expectSoon = <Value>(read: () => Promise<Value>) => pollFor(14_000, read);
 
 /** Not shrunk, because each failing attempt waits for its timeout. */
 const batchOf = <Item>(size: number, item: fc.Arbitrary<Item>) =>

@@ -40,7 +40,7 @@ function add(member: LocalMember, turn: number): number {
 }
 
 test.each(["apps", "apps/delta"])(
-  "Eureka's %s has the instances of its revision and of its hash code",
+  "Eureka's %s has the instances of its revision and of its hash code (long)",
   async (path) => {
     const { url, member } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
     fill(member);
@@ -68,7 +68,7 @@ test("a list of our API has the instances of its revision", async () => {
   expect(instances.length).toBe(count / 2 + states.get(revision)!);
 });
 
-test("a list of Consul has the instances and the nodes of its index", async () => {
+test("a list of Consul has the instances and the nodes of its index (long)", async () => {
   const { port, member } = await serveConsul();
   fill(member);
   const { response, states } = await whileChanging(
@@ -86,7 +86,7 @@ test("a list of Consul has the instances and the nodes of its index", async () =
   expect(new Set(entries.map(({ Node }) => Node.Meta.added))).toEqual(new Set([String(added)]));
 });
 
-test("a Nacos list of several megabytes arrives whole, as a response and as a push", async () => {
+test("a Nacos list of several megabytes arrives whole, as a response and as a push (long)", async () => {
   const { connect, member } = await serveNacos();
   for (let i = 0; i < count; i += 1)
     member.commit(register(`i${i}`, { port: i + 1, metadata: [["note", "x".repeat(500)]] }));

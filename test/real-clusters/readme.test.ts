@@ -132,7 +132,7 @@ test("the README's first screen registers, renews and discovers, through a dead 
   expect(await run(ofKind("restarted", readme)[0]!.commands[0]!)).toMatch(/^a1\t127\.0\.0\.1:3000\tup\t/m);
 });
 
-test("what Getting started has people try does what it shows", async (context) => {
+test("what Getting started has people try does what it shows (long)", async (context) => {
   needs(context, "curl");
   const start = ofKind("start")[0]!;
   const { urls, terminal, run, restart } = await clusterOf(start);

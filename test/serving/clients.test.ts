@@ -39,7 +39,7 @@ test("a client that reads too many services counts as a consumer of the whole na
   expect(clients.list(web)).toMatchObject([{ isByName: false }]);
 });
 
-test("a flood of addresses displaces the oldest clients, but no subscriber", () => {
+test("a flood of addresses displaces the oldest clients, but no subscriber (long)", () => {
   const clients = new Clients();
   clients.reads(requester("early"), web, 1);
   clients.subscribes(requester("subscriber"), web);

@@ -108,7 +108,7 @@ test.each([
   );
 });
 
-test("rights that include others allow everything that the others allow, and no grant is lost as redundant", () => {
+test("rights that include others allow everything that the others allow, and no grant is lost as redundant (long)", () => {
   const selector = fc
     .tuple(
       fc.constantFrom("", "a/", "rollcall.links/", "rollcall.consul/"),

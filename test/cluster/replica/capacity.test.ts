@@ -107,7 +107,7 @@ test("far beyond the limit, checks still report, but their outputs are cut", () 
   expect(outputAfter("b".repeat(4_000))).toMatch(/^b{100}…$/);
 });
 
-test("the limit of a voter counts while it restarts, but not for ever", () => {
+test("the limit of a voter counts while it restarts, but not for ever (long)", () => {
   cluster.crash(small);
   cluster.time.runFor(60_000);
   registerMany(0, 100);

@@ -305,7 +305,7 @@ test.each([
   expect(shop.now).toBe(expected * 1_000);
 });
 
-test("a small namespace keeps its connections for as long as a storm of other namespaces lasts", () => {
+test("a small namespace keeps its connections for as long as a storm of other namespaces lasts (long)", () => {
   const shop = new Shop();
   const small = { ...register("only", { host: "only" }), namespace: "small" };
   shop.ok({ ...small, session: "connection:n1" }, { member: "n1" });
@@ -543,7 +543,7 @@ test("an upgrade during a hold of 1.1.0 removes nothing, not even with an entry 
   expect(shop.registry.instanceCount).toBe(4);
 });
 
-test("a very large silent fleet is judged in parts, which together have every instance", () => {
+test("a very large silent fleet is judged in parts, which together have every instance (long)", () => {
   const shop = new Shop();
   const all = Array.from({ length: 5_000 }, (_, i) =>
     register(`p${i}`, { host: `h${i}`, ttlMs }, `s${i % 500}`),
@@ -556,7 +556,7 @@ test("a very large silent fleet is judged in parts, which together have every in
   expect(new Set(parts.flat().map(({ incarnation }) => incarnation)).size).toBe(all.length);
 });
 
-test("a very large silent fleet does not delay a dead provider of another namespace", () => {
+test("a very large silent fleet does not delay a dead provider of another namespace (long)", () => {
   const shop = new Shop();
   const all = Array.from({ length: 5_000 }, (_, i) =>
     anEnvelope({ ...register(`p${i}`, { host: `h${i}`, ttlMs }, `s${i % 500}`), namespace: "staging" }),

@@ -3,7 +3,7 @@ import { aKey, register } from "../../support/commands.ts";
 import { seededRandom } from "../../support/random.ts";
 import { VirtualCluster } from "../../support/virtual-cluster.ts";
 
-test("among many renewals on slow disks, none waits for an earlier commit", () => {
+test("among many renewals on slow disks, none waits for an earlier commit (long)", () => {
   const syncMs = 2_000;
   const cluster = new VirtualCluster({ members: 3, random: seededRandom(11) });
   cluster.mustSubmit(cluster.waitForLeader(), register("a", { ttlMs: 60_000 }));
@@ -23,7 +23,7 @@ test("among many renewals on slow disks, none waits for an earlier commit", () =
   expect(Math.max(...timesMs)).toBeLessThan(syncMs + 400);
 });
 
-test.each([500, 1_000, 2_000])("when all disks begin to take %i ms, the leader stays", (syncMs) => {
+test.each([500, 1_000, 2_000])("when all disks begin to take %i ms, the leader stays (long)", (syncMs) => {
   for (let seed = 0; seed < 10; seed += 1) {
     const cluster = new VirtualCluster({ members: 3, random: seededRandom(seed) });
     const leader = cluster.waitForLeader();

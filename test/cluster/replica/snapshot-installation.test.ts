@@ -120,7 +120,7 @@ test("when the disk fails during an installation, a compaction and a graceful st
 test.each([
   { changes: 1_000, told: 1_000 },
   { changes: 1_001, told: 0 },
-])("after an installation with $changes changes, listeners get $told events", ({ changes, told }) => {
+])("after an installation with $changes changes, listeners get $told events (long)", ({ changes, told }) => {
   beginBuild(changes);
   cluster.overload(behind, 0);
   const heard: number[] = [];

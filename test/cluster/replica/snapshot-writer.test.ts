@@ -108,7 +108,7 @@ test("during a replay nothing is written before very many records have changed",
   expect(keysOf(writes[1]!.batch)).toEqual(["registration/default/web/c"]);
 });
 
-test("the changes of a long replay become one synced batch, encoded over several turns", () => {
+test("the changes of a long replay become one synced batch, encoded over several turns (long)", () => {
   const { writes, synced, apply, pass, replay } = bench();
   replay(true);
   for (let i = 0; i < 11_000; i += 1) apply(`a${i}`);

@@ -56,7 +56,7 @@ const damages: readonly Damage[] = [
 ];
 
 test.each([{ compacted: true }, { compacted: false }])(
-  "damage to a file is noticed or harmless, log compacted: $compacted",
+  "damage to a file is noticed or harmless, log compacted: $compacted (long)",
   (kind) => {
     const folder = aFolder(kind);
     const healthy = storesOf(folder.killed().open()).recovered;

@@ -131,7 +131,7 @@ const history: readonly (readonly Step[])[] = [
   [compact(44, 6)],
 ];
 
-test("after a power loss at any moment a member has all acknowledged writes, and no half ones", () => {
+test("after a power loss at any moment a member has all acknowledged writes, and no half ones (long)", () => {
   const faults: unknown[] = [];
   for (const moment of moments(new Machine(), playHistory)) {
     for (let variant = 0; variant < 4; variant += 1) {

@@ -277,7 +277,7 @@ test("hanging instances that share no zone or service delay a new one by a secon
   expect(fleet.open.get("n1")).toBeGreaterThan(250);
 });
 
-test("all hanging instances are found, although they take each other's connections", async () => {
+test("all hanging instances are found, although they take each other's connections (long)", async () => {
   const fleet = await healthy(1, {}, { openMax: 16 });
   for (const id of idsOf(60, "hung"))
     fleet.add([id], { ...check, timeoutMs: 3_000 }, { service: id.slice(-1) });

@@ -46,7 +46,7 @@ test("other keys end waits at a limited rate, which delays neither an old index 
   expect((await waiting).status).toBe(200);
 });
 
-test("a deletion between two requests ends the second, however many deletions follow", async () => {
+test("a deletion between two requests ends the second, however many deletions follow (long)", async () => {
   const { ask, put } = await serveConsul();
   for (const key of ["a/1", "a/2", "b/1"]) await ask("PUT", `/kv/${key}`, "x");
   const { index } = await ask("GET", "/kv/a/?keys");

@@ -184,7 +184,7 @@ test("a write to the key neither ends its lock delay nor starts it again", async
   expect(await acquire()).toBe(true);
 });
 
-test("a lock delay lasts, and ends, when later writes have displaced the end of the session from the events", async () => {
+test("a lock delay lasts, and ends, when later writes have displaced the end of the session from the events (long)", async () => {
   const { ask, member, acquire } = await afterEndOfSession("30s");
   const { revision } = member.registry;
   for (let i = 0; member.registry.compactedRevision <= revision; i += 1)

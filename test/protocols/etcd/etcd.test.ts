@@ -161,7 +161,7 @@ test("an idle watcher can resume at its compact_revision for long, and all kept 
   expect(await watchFrom(member.registry.compactedRevision)).toMatchObject({ canceled: true });
 });
 
-test("a client that resumes at its compact_revision gets every kept change of its keys", async () => {
+test("a client that resumes at its compact_revision gets every kept change of its keys (long)", async () => {
   const { client, member } = await serveEtcd();
   for (let i = 0; member.registry.compactedRevision === 0; i += 1)
     await client.ask("put", { key: bytes(i === 5 ? "a/x" : "busy"), value: Buffer.alloc(1_000_000, i) });

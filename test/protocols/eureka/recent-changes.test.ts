@@ -105,7 +105,7 @@ const step = fc.record({
   status,
 });
 
-test("a cache by id and a cache by address both equal the registry after each delta", () => {
+test("a cache by id and a cache by address both equal the registry after each delta (long)", () => {
   const story = fc.tuple(fc.array(step, { maxLength: 8 }), fc.array(step, { maxLength: 16 }));
   checkProperty("eureka/recent-changes", 300, story, ([before, after]) => {
     const harness = new Harness();

@@ -55,7 +55,7 @@ test("many renewals have one result each, in order, and the shortest lease decid
   expect(json.renewAfterMs).toBeLessThanOrEqual(2_000);
 });
 
-test("one request may have 0 to 10,000 renewals", async () => {
+test("one request may have 0 to 10,000 renewals (long)", async () => {
   const { ask, register } = await serve();
   await register("a1");
   const many = (count: number) => ({

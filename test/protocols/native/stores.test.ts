@@ -110,7 +110,7 @@ test("lists come in pages, have only their own store, and ZooKeeper's shallower 
 });
 
 test.each(["etcd", "consul"] as const)(
-  "one level of %s has each folder once, however many keys are in it",
+  "one level of %s has each folder once, however many keys are in it (long)",
   async (store) => {
     const { put, list, ask } = await setUp();
     const many = Array.from({ length: 250 }, (_, i) => `a/many/${i}`);

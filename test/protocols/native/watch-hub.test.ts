@@ -74,7 +74,7 @@ test("changes of one turn of the event loop reach a stream together, in order", 
   expect(watching()).toEqual(["0 snapshot", ...Array.from({ length: 20 }, (_, i) => `${i + 1} put`)]);
 });
 
-test("very many streams are written in several turns, and each still gets every change once and in order", async () => {
+test("very many streams are written in several turns, and each still gets every change once and in order (long)", async () => {
   const { core, member } = aHub({ syncEveryMs: 1 });
   const watches = Array.from({ length: 1_200 }, () => watch(core, null));
   for (const id of ["a", "b", "c"]) {
@@ -154,7 +154,7 @@ test("a watch that missed more than missedChangesMax gets a snapshot", async () 
   expect(watching()).toEqual(["0 snapshot", "1 put", "2 put", "3 put", "7 snapshot"]);
 });
 
-test("changes that wait for their delivery are given up for a snapshot once the window has dropped them", async () => {
+test("changes that wait for their delivery are given up for a snapshot once the window has dropped them (long)", async () => {
   const { core, member } = aHub({ syncEveryMs: 1 });
   const watching = watch(core, null);
   const tags = Array.from({ length: 8 }, (_, i) => String(i).padEnd(16_384));

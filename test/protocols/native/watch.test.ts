@@ -200,7 +200,7 @@ test("a revision of another cluster gets a snapshot", async () => {
     expect((await others.next(1))[0]).toMatchObject({ type: "snapshot", revision: 3 });
 });
 
-test("a resumed watch gets all missed changes in pieces, even if they exceed the buffer, and then the new ones", async () => {
+test("a resumed watch gets all missed changes in pieces, even if they exceed the buffer, and then the new ones (long)", async () => {
   const served = await serve({ watchLimits: { bufferBytesMax: 4_096 } });
   const { member } = served;
   for (let i = 0; i < 3_000; i += 1) member.commit(put(`i${i}`));
@@ -352,7 +352,7 @@ function rebuilt(events: readonly Event[]): Record<string, number> {
   return held;
 }
 
-test("a client that reads nothing is disconnected", async () => {
+test("a client that reads nothing is disconnected (long)", async () => {
   const served = await serve({ watchLimits: { bufferBytesMax: 1_024, syncEveryMs: 10, stalledMsMax: 40 } });
   const { member, port } = served;
   for (let i = 0; i < 200; i += 1) member.commit(put(`i${i}`));

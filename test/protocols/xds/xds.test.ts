@@ -311,7 +311,7 @@ test("a lookup that hangs delays responses for two seconds only", () => {
   expect(changed).toHaveBeenCalledOnce();
 });
 
-test("an Envoy with thousands of services gets them in several answers", async () => {
+test("an Envoy with thousands of services gets them in several answers (long)", async () => {
   const { xdsPort } = await serveXds();
   const envoy = new XdsClient(xdsPort);
   const names = Array.from({ length: 3_000 }, (_, i) => `a-service-with-a-rather-long-name-${i}`);

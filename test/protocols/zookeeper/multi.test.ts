@@ -65,7 +65,7 @@ test("the responses that wait for all clients have one bound, and a response tha
   expect(outcomes.map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
 });
 
-test("small reads that count the same children again and again are refused", async () => {
+test("small reads that count the same children again and again are refused (long)", async () => {
   const { client } = await serveZooKeeper();
   await multi(client, create("/a"), ...Array.from({ length: 1_000 }, (_, i) => create(`/a/${i}`)));
   await expect(client.ask("multiRead", together(reads("/a", 1_100)))).rejects.toThrow("badArguments");

@@ -108,7 +108,7 @@ test("repeats by one token on one key are one entry with a count, also after a r
   ]);
 });
 
-test("a token that writes ever new keys pushes out neither the entries of another token, nor its own of other kinds", () => {
+test("a token that writes ever new keys pushes out neither the entries of another token, nor its own of other kinds (long)", () => {
   const { auditEntries } = administrationLimits;
   as("b", transaction([put(`etcd/${"long".repeat(10_000)}`, "")]));
   as("b", remove("etcd/", "etcd0"));

@@ -68,7 +68,7 @@ test("a person's further login ends the oldest one, also in a restarted member",
   expect(harness.registry.administration.logins.withDigest(logins[7]!.digest)).toBeNull();
 });
 
-test("one token's logins are bounded, and leave room for those of another token", () => {
+test("one token's logins are bounded, and leave room for those of another token (long)", () => {
   harness.entry(...Array.from({ length: limits.loginsPerToken }, (_, i) => anEnvelope(login(`job-${i}`))));
   expect(harness.fails(login("late")).code).toBe("storage_full");
   addToken("pay");

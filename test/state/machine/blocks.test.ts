@@ -35,7 +35,7 @@ function expectSameWithRestarts(
   return restarted;
 }
 
-test("a put writes little more than the record of its key, also when the audit trail is full", () => {
+test("a put writes little more than the record of its key, also when the audit trail is full (long)", () => {
   const harness = new Harness();
   for (let i = 0; i < administrationLimits.auditEntries; i += 1) put(harness, `old${i}`);
   harness.save();

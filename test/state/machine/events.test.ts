@@ -93,7 +93,7 @@ test("events of instances with much text are fewer, so that they fit into memory
   check();
 });
 
-test("events of instances with many short pairs of metadata are fewer too, from the upgrade on", () => {
+test("events of instances with many short pairs of metadata are fewer too, from the upgrade on (long)", () => {
   const harness = new Harness(6);
   const metadata = Array.from({ length: 500 }, (_, i) => [`k${100 + i}`, ""] as const);
   const write = (i: number): unknown => harness.ok(register("a", { metadata, weight: i }));

@@ -140,7 +140,7 @@ function aFullRegistry(): Harness {
   return harness;
 }
 
-test("a registry that is loaded in parts equals one that is loaded at once", () => {
+test("a registry that is loaded in parts equals one that is loaded at once (long)", () => {
   const harness = aFullRegistry();
   const whole = Machine.load(harness.records());
   for (const stepsMax of [1, 7, 1_000]) {

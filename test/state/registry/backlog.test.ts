@@ -66,7 +66,7 @@ test("a node that is up again before all have followed leaves none draining", ()
   expect(drainingIn(harness)).toBe(0);
 });
 
-test("the instances of a large service get its check in several entries, and the last check wins", () => {
+test("the instances of a large service get its check in several entries, and the last check wins (long)", () => {
   const harness = filled();
   setCheck(harness, 1);
   expect(checkedPorts(harness)).toEqual([1, null]);

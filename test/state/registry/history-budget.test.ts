@@ -42,7 +42,7 @@ function storedBytes(harness: Harness): number {
   return [...harness.snapshot].reduce((sum, [key, bytes]) => sum + key.length + bytes.length, 0);
 }
 
-test("deployments keep the histories within one budget, and each service keeps its newest lines", () => {
+test("deployments keep the histories within one budget, and each service keeps its newest lines (long)", () => {
   const harness = new Harness();
   for (let round = 0; round < 30; round += 1) deploy(harness, 100, round);
   expect(harness.registry.usage.historyBytes).toBeLessThanOrEqual(historyBytes);
@@ -51,7 +51,7 @@ test("deployments keep the histories within one budget, and each service keeps i
   expect(historyOf(harness, "s7")[0]?.revision).toBe(29 * 100 + 8);
 });
 
-test("busy services shorten their own histories, and not that of a quiet one", () => {
+test("busy services shorten their own histories, and not that of a quiet one (long)", () => {
   const harness = new Harness();
   for (let i = 0; i < 10; i += 1) write(harness, [register(`i${i}`, {}, "quiet")]);
   for (let round = 0; round < historyPerService; round += 1) deploy(harness, 20, round);
@@ -59,7 +59,7 @@ test("busy services shorten their own histories, and not that of a quiet one", (
   expect(historyOf(harness, "s0").length).toBeLessThan(110);
 });
 
-test("with more services than lines, those that changed last keep theirs", () => {
+test("with more services than lines, those that changed last keep theirs (long)", () => {
   const harness = new Harness();
   deploy(harness, 2_500, 0);
   write(harness, [deregister("a", "s0")]);

@@ -25,7 +25,7 @@ test("removing an empty service drops its settings and history, and clients that
   expect(harness.fails(remove)).toMatchObject({ code: "not_found" });
 });
 
-test("a bounded number of empty services is kept, and clients that wait for a dropped one get an answer", () => {
+test("a bounded number of empty services is kept, and clients that wait for a dropped one get an answer (long)", () => {
   const harness = new Harness();
   const kept = registryLimits.emptyServicesKept;
   const names = Array.from({ length: kept + 300 }, (_, n) => `job-${String(n).padStart(5, "0")}`);
@@ -57,7 +57,7 @@ test("a bounded number of empty services is kept, and clients that wait for a dr
   ).toEqual([]);
 });
 
-test("entries of the first command version keep all empty services, so that an old log gives the same state", () => {
+test("entries of the first command version keep all empty services, so that an old log gives the same state (long)", () => {
   const registry = new Machine();
   const operations = (from: number): Batch["operations"] =>
     Array.from({ length: 400 }, (_, n) => `job-${from + n}`).flatMap((name) => [

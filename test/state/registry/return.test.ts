@@ -97,7 +97,7 @@ test.each([
 test.each([
   ["many", registryLimits.removedServices, 0],
   ["large", 300, 7],
-])("a token with too %s removed services loses only its own oldest", (_, count, tagCount) => {
+])("a token with too %s removed services loses only its own oldest (long)", (_, count, tagCount) => {
   const harness = removed();
   const tags = Array.from({ length: tagCount }, (_, i) => String(i).padEnd(registryLimits.tagChars, "x"));
   harness.entry(

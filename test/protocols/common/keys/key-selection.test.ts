@@ -94,7 +94,7 @@ test("a watch that fails ends alone, and says from where its client can continue
   expect(lost).toEqual([2, new Error("planted"), 2, new Error("planted")]);
 });
 
-test("thousands of watches are notified after the change is applied, and other work goes on meanwhile", async () => {
+test("thousands of watches are notified after the change is applied, and other work goes on meanwhile (long)", async () => {
   const member = servedMember();
   let received = 0;
   const changed = (): void => {

@@ -45,7 +45,7 @@ const oddKey = fc.constantFrom(...Object.values(recordedKeys)).chain(({ key, val
   }),
 );
 
-test("a damaged key of a framework is an ordinary key, or it registers a valid instance", () => {
+test("a damaged key of a framework is an ordinary key, or it registers a valid instance (long)", () => {
   checkProperty(file, 800, oddKey, ({ key, value }) => {
     const member = new LocalMember();
     const name = Buffer.from(key).toString("latin1");

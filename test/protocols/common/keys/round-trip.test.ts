@@ -13,7 +13,7 @@ import { recordedKeys } from "./recorded-keys.ts";
 const file = "keys/round-trip";
 const hex = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString("hex");
 
-test("etcd: any key, value and lease id, also those of frameworks", async () => {
+test("etcd: any key, value and lease id, also those of frameworks (long)", async () => {
   const { leader } = await aWorld(["etcd"]);
   const client = new EtcdClient(`http://127.0.0.1:${leader.at("etcd").ports[0]}`);
   client.headers["token"] = "admin";
@@ -111,7 +111,7 @@ const requests: readonly (readonly [keyof typeof operations, (request: JuteWrite
   ["multiRead", (request) => inMulti(inMulti(request, operations.getData).text("/a").boolean(true), -1)],
 ];
 
-test("fuzz: a damaged ZooKeeper request gets a response or ends its connection, and is never a bug", async () => {
+test("fuzz: a damaged ZooKeeper request gets a response or ends its connection, and is never a bug (long)", async () => {
   const connect = await zooKeeper();
   let client = await connect();
   const request = fc
