@@ -35,8 +35,10 @@ const longFiles = [
   "guarantees/quotas",
   "links/copies",
   "links/key-copies",
+  "links/keys",
   "links/nacos",
   "links/nacos-versions",
+  "protocols/consul/simultaneous",
   // Minutes of simulated time, or many random logs.
   "cluster/replica/bad-days",
   "cluster/replica/ordinary-days",
