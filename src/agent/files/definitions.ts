@@ -10,6 +10,7 @@ import { commonOf, definitionOf, namedChecks, scheduleOf } from "../../protocols
 import {
   checkFields,
   isWildcardAddress,
+  meantWeights,
   noMesh,
   serviceFields,
   shapeOf,
@@ -186,7 +187,7 @@ function bodyOf(given: ReturnType<typeof givenService>, source: Source): Service
     Port,
     Meta,
     TaggedAddresses,
-    Weights: Passing + Warning > 0 ? { Passing, Warning } : { Passing: 1, Warning: 1 },
+    Weights: meantWeights(Passing, Warning),
     EnableTagOverride,
     ...(Locality && { Locality }),
     ...(SocketPath !== "" && { SocketPath }),

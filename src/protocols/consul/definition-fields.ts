@@ -75,3 +75,8 @@ export const noMesh = "there is no service mesh";
 export function isWildcardAddress(address: string): boolean {
   return ["0.0.0.0", "::", "[::]"].includes(address);
 }
+
+/** Two zeros are how Go's clients say that they have no weights. */
+export function meantWeights(Passing: number, Warning: number): { Passing: number; Warning: number } {
+  return Passing + Warning > 0 ? { Passing, Warning } : { Passing: 1, Warning: 1 };
+}

@@ -11,7 +11,7 @@ import type { MachineView } from "../../state/machine/view.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { declaration, registration, toDeclaration } from "../../serving/input/registration.ts";
-import { isWildcardAddress } from "./definition-fields.ts";
+import { isWildcardAddress, meantWeights } from "./definition-fields.ts";
 import type { ServiceFields } from "./definition-schemas.ts";
 import { factsOf, storedProxy, type Facts } from "./facts.ts";
 import { isZero } from "./go-values.ts";
@@ -33,10 +33,10 @@ export function describeService(
     throw new RollcallError("invalid_argument", `Invalid service address: no client can reach ${Address}`);
   const host = hostIn(Address) ?? nodeHost;
   const tags = [...new Set(Tags)].filter((tag) => tag !== "");
-  const weights = [Weights?.Passing ?? 0, Weights?.Warning ?? 0].map((one, i) =>
-    unscaled(one, given.Meta, i),
+  const { Passing: weight, Warning: warningWeight } = meantWeights(
+    unscaled(Weights?.Passing ?? 0, given.Meta, 0),
+    unscaled(Weights?.Warning ?? 0, given.Meta, 1),
   );
-  const [weight = 1, warningWeight = 1] = weights[0]! + weights[1]! > 0 ? weights : [];
   return {
     declared: declare({
       ...given,
@@ -70,7 +70,7 @@ export function withStoredWeights(
   const { Weights, Meta } = given;
   if (present === null || !Weights) return given;
   const stored = { Passing: present.declared.weight, Warning: factsOf(present).warningWeight ?? 1 };
-  const written = Weights.Passing + Weights.Warning > 0 ? Weights : { Passing: 1, Warning: 1 };
+  const written = meantWeights(Weights.Passing, Weights.Warning);
   if (written.Passing === stored.Passing && written.Warning === stored.Warning) return given;
   const scales = listedScales(registry, present, Meta, {
     listsOf: ({ tags }) => tags,
