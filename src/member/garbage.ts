@@ -4,7 +4,8 @@
  *
  * A calm member shrinks its young generation, which is cheap. A full collection discards optimized code, and blocks the
  * member: 0.11 s of processor time for 100,000 instances, 0.17 s for 500,000. So it runs only when much memory is to
- * be won, and without waiting for calm after a start. A leader waits until another member leads, and followers take turns.
+ * be won, and without waiting for calm after a start with a large state. A leader waits until another member leads, and
+ * followers take turns.
  */
 
 import { collectGarbage, collectYoungGarbage, youngGenerationBytes } from "../cluster/runtime/memory.ts";
@@ -25,6 +26,9 @@ const growth = { share: 0.2, bytes: 64 * mebibyte };
 /** Until the first full collection: the 96 MiB of an empty member, and that growth. */
 const firstCollectAtBytes = 160 * mebibyte;
 
+/** About 16,000 instances. With a smaller state, a member that is large after its start owes that to its clients. */
+const largeStateBytes = 16 * mebibyte;
+
 /** A smaller young generation is left alone. */
 const largeYoungBytes = 4 * mebibyte;
 
@@ -35,6 +39,7 @@ interface RunningMember {
   readonly id: string;
   readonly isStarting: boolean;
   readonly isLeader: boolean;
+  readonly registry: { readonly heapBytes: number };
   readonly status: { readonly membership: { readonly voters: readonly string[] } };
 }
 
@@ -51,15 +56,12 @@ export class Garbage {
   readonly #process: typeof ownProcess;
   #busyMs = 0;
   #calmTicks = 0;
-  /** Whether the garbage of loading the state has yet to be judged. */
-  #mayHaveStartGarbage: boolean;
+  #hasStarted = false;
   /** The resident memory from which a full collection is worth its cost. */
   #collectAtBytes = firstCollectAtBytes;
 
-  /** `isNew`: the member had no state to load. */
-  constructor(member: RunningMember, isNew: boolean, process = ownProcess) {
+  constructor(member: RunningMember, process = ownProcess) {
     this.#member = member;
-    this.#mayHaveStartGarbage = !isNew;
     this.#process = process;
   }
 
@@ -68,19 +70,22 @@ export class Garbage {
     const busyMs = this.#process.busyMs();
     this.#calmTicks = busyMs - this.#busyMs < calm.busyMs ? this.#calmTicks + 1 : 0;
     this.#busyMs = busyMs;
-    const { id, isStarting, isLeader, status } = this.#member;
+    const { id, isStarting, isLeader, registry, status } = this.#member;
     if (isStarting) return;
     const { voters } = status.membership;
     const mayBlock = !isLeader || voters.length === 1;
-    const hasStartGarbage =
-      this.#mayHaveStartGarbage && this.#process.residentBytes() >= this.#collectAtBytes;
-    this.#mayHaveStartGarbage = false;
-    if (hasStartGarbage && mayBlock) return this.#collect();
+    const hasLoadedMuch = !this.#hasStarted && registry.heapBytes >= largeStateBytes;
+    this.#hasStarted = true;
+    if (hasLoadedMuch && mayBlock && this.#isWorthCollecting()) return this.#collect();
     if (this.#calmTicks < calm.ticks) return;
     if (this.#process.youngBytes() > largeYoungBytes) this.#process.collectYoung();
     // A burst ends for all members at once. Each waits a tick longer than the one before, so that a quorum keeps working.
     const isOwnTurn = this.#calmTicks >= calm.ticks + shrinkingTicks + Math.max(0, voters.indexOf(id));
-    if (mayBlock && isOwnTurn && this.#process.residentBytes() >= this.#collectAtBytes) this.#collect();
+    if (mayBlock && isOwnTurn && this.#isWorthCollecting()) this.#collect();
+  }
+
+  #isWorthCollecting(): boolean {
+    return this.#process.residentBytes() >= this.#collectAtBytes;
   }
 
   #collect(): void {

@@ -353,7 +353,7 @@ export class Member {
     const stopRejoining = every(rejoiningTickMs, () =>
       rejoining.isOver ? stopRejoining() : void rejoining.tick(nodeClock.monotonicMs()),
     );
-    const garbage = new Garbage(replica, isNew);
+    const garbage = new Garbage(replica);
     const stopCollections = every(garbageTickMs, () => garbage.tick());
     const stopChecks = runHealthChecks(replica, {
       networks: this.#config.checkNetworks,

@@ -10,11 +10,17 @@ function starting({
   voters = ["n1", "n2", "n3"],
   residentBytes = 100e6,
   isLeader = false,
-  isNew = false,
+  heapBytes = 100e6,
 }) {
-  const member = { id, isStarting: false, isLeader, status: { membership: { voters } } };
+  const member = {
+    id,
+    isStarting: false,
+    isLeader,
+    registry: { heapBytes },
+    status: { membership: { voters } },
+  };
   const own = { busyMs: 0, residentBytes, youngBytes: 0, collections: 0 };
-  const garbage = new Garbage(member, isNew, {
+  const garbage = new Garbage(member, {
     busyMs: () => own.busyMs,
     youngBytes: () => own.youngBytes,
     residentBytes: () => own.residentBytes,
@@ -48,8 +54,8 @@ test("a small member is not blocked after its start", () => {
   expect(starting({}).after(...longCalm)).toBe(0);
 });
 
-test("a new member that its first clients have made large is not blocked until it is calm", () => {
-  const { after } = starting({ residentBytes: 500e6, isNew: true });
+test("a member with a small state that its first clients have made large is not blocked until it is calm", () => {
+  const { after } = starting({ residentBytes: 500e6, heapBytes: 1e6 });
   expect(after(busyMs, busyMs)).toBe(0);
   expect(after(...longCalm)).toBe(1);
 });
