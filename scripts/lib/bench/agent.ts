@@ -73,8 +73,8 @@ export async function agent({
   } finally {
     await Promise.all(children.filter((child) => child.kill("SIGKILL")).map((child) => once(child, "exit")));
     provider.close();
-    await cluster.end();
     rmSync(folder, { recursive: true, force: true });
+    await cluster.end();
   }
 }
 

@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { grpcPortOffset } from "../../../src/protocols/nacos/server.ts";
 import { freePortRun, freePorts } from "../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../test/support/member-process.ts";
@@ -69,12 +70,20 @@ export class BenchCluster {
     return untilReady(this.members);
   }
 
-  async end(): Promise<void> {
-    const left = this.members.filter(({ isRunning }) => isRunning);
-    await Promise.all(left.map((member) => member.kill("SIGKILL")));
-    rmSync(this.#folder, { recursive: true, force: true });
-    for (const member of this.members) member.mustNotHaveCrashed();
+  end(): Promise<void> {
+    return endMembers(this.members).finally(() => rmSync(this.#folder, { recursive: true, force: true }));
   }
+}
+
+/** Rejects if one of them has crashed. That replaces the error of a request which the crash has broken. */
+export async function endMembers(
+  members: readonly MemberProcess[],
+  signal: "SIGKILL" | "SIGTERM" = "SIGKILL",
+): Promise<void> {
+  // The connections of a process break a moment before its exit is reported.
+  await sleep(500);
+  await Promise.all(members.filter(({ isRunning }) => isRunning).map((member) => member.kill(signal)));
+  for (const member of members) member.mustNotHaveCrashed();
 }
 
 /** Every member opens the ports of these gateways. `ports` has an entry for each member. */

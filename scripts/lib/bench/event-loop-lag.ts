@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../test/support/member-process.ts";
 import { bigMember } from "./big-member.ts";
-import { untilReady } from "./cluster.ts";
+import { endMembers, untilReady } from "./cluster.ts";
 import { Latencies } from "./latencies.ts";
 import { reportLimit } from "./verdict.ts";
 import { encode, Pool } from "./wire-client.ts";
@@ -55,7 +55,7 @@ export async function installDelay({ count = "200000" }: Options): Promise<void>
       console.log(`  event-loop lag: ${lag.toString()}`);
       if (lag.percentile(1) > installMsMax) reportLimit(`the lag was over ${installMsMax} ms`);
     } finally {
-      await follower.kill();
+      await endMembers([follower]);
     }
   });
 }
@@ -71,8 +71,7 @@ async function withBigMember(
     await untilReady([member], 100_000);
     await measure(member, root);
   } finally {
-    await member.kill();
-    rmSync(root, { recursive: true, force: true });
+    await endMembers([member]).finally(() => rmSync(root, { recursive: true, force: true }));
   }
 }
 

@@ -23,8 +23,8 @@ import { xds } from "./xds.ts";
 
 const help = `Usage: ./scripts/bench [NAME] [options]
 
-Measures real members on this machine. A limit that is reached, such as a slow response or a refusal, is a result: its
-line begins with "limit:", and the exit status is 0. The status is 1 for a wrong result, such as a lost change or a crash.
+Measures real members on this machine. A limit that is reached, such as a slow response or a refusal, is a result: it is
+marked with "limit:", and the exit status is 0. The status is 1 for a wrong result, such as a lost change or a crash.
 It is 2 if the benchmark could not be run to its end.
 
   baseline     throughput and latency of registrations, renewals, reads and watches (the default)
@@ -117,6 +117,17 @@ const benches: Readonly<Record<string, (options: Options) => Promise<void>>> = {
 /** The options of the command line, as text. */
 export type Options = Readonly<Record<string, string | undefined>>;
 
+// Also for a wrong option, and for an error in a callback. It exits, because clients that reconnect would run forever.
+process.on("uncaughtException", (error) => {
+  if (error instanceof LimitReached) reportLimit(error.message);
+  else if (error instanceof NeverError) reportWrong(error.message);
+  else {
+    console.error("bench: not measured.", error);
+    process.exitCode ??= exitStatus.notMeasured;
+  }
+  process.exit(process.exitCode ?? 0);
+});
+
 const text = { type: "string" } as const;
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -149,14 +160,5 @@ else if (bench === undefined || more.length > 0) {
   process.exitCode = exitStatus.notMeasured;
 } else {
   const { help: _, ...options } = values;
-  try {
-    await bench(options);
-  } catch (error) {
-    if (error instanceof LimitReached) reportLimit(error.message);
-    else if (error instanceof NeverError) reportWrong(error.message);
-    else {
-      console.error("bench: not measured.", error);
-      process.exitCode ??= exitStatus.notMeasured;
-    }
-  }
+  await bench(options);
 }

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/cluster/raft/assert.ts";
 import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
 import { bigMember, ended } from "./big-member.ts";
-import { metric, residentBytes, toMiB, untilReady } from "./cluster.ts";
+import { endMembers, metric, residentBytes, toMiB, untilReady } from "./cluster.ts";
 import { reportLimit } from "./verdict.ts";
 
 const entryBytes = 256;
@@ -143,7 +143,7 @@ async function restart(root: string, instances: number, tail: number): Promise<R
     return { readyMs, memory, settledMemory, settledParts };
   } finally {
     // A process that is killed at once leaves no compiled sources.
-    await member.kill("SIGTERM");
+    await endMembers([member], "SIGTERM");
   }
 }
 

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
 import { freePortRun, freePorts } from "../../../../test/support/free-ports.ts";
 import { bigMember } from "../big-member.ts";
-import { untilReady } from "../cluster.ts";
+import { endMembers, untilReady } from "../cluster.ts";
 import { reportLimit } from "../verdict.ts";
 import type { Case, Ports } from "./case.ts";
 import { grpcCases } from "./grpc-cases.ts";
@@ -139,9 +139,7 @@ async function withMember(
       busyMs = (await turnsSince()).totalMs;
     }
     await work(ports, turnsSince);
-    member.mustNotHaveCrashed();
   } finally {
-    if (member.isRunning) await member.kill();
-    rmSync(root, { recursive: true, force: true });
+    await endMembers([member]).finally(() => rmSync(root, { recursive: true, force: true }));
   }
 }
