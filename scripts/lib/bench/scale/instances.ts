@@ -66,7 +66,7 @@ export async function instances(
     console.log(`  processor   ${cpuUs.toFixed(1)} µs for a renewal, all members together`);
     console.log(`  memory      ${memory} MiB; ${present} instances are listed`);
     if (failed > 0) reportLimit("the member could not take all renewals");
-    if (present !== count) reportWrong(`${count} instances were acknowledged`);
+    if (present !== count) reportWrong(`${count} instances were acknowledged, but ${present} are listed`);
   } finally {
     pool.close();
     await cluster.end();

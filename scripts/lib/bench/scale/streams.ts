@@ -137,9 +137,11 @@ class Load {
   /** Rejects if too many batches are under way. */
   #send(size: number, dueMs: number): Promise<number> {
     const port = this.#dueMs.push(dueMs) - 1;
-    const operations = Array.from({ length: size }, () => {
+    const operations = Array.from({ length: size }, (_, i) => {
       const service = `s${this.#sent++ % this.watches.length}`;
-      return { op: "register", service, id: "a", host: "10.0.0.1", port, ttlMs: 600_000 };
+      // With few watches, a batch has a service several times. The same registration twice would be only one change.
+      const id = String(Math.floor(i / this.watches.length));
+      return { op: "register", service, id, host: "10.0.0.1", port, ttlMs: 600_000 };
     });
     return this.#pool.ask(encode("POST", "/v1/batch?timeoutMs=60000", { operations }));
   }

@@ -26,6 +26,7 @@ export class WatchConnection {
   readonly #localAddress: string;
   #socket: Socket | null = null;
   #rest = "";
+  #snapshots = 0;
 
   /** `number`: counts the connections of this process. */
   constructor(watched: WatchedService, number: number) {
@@ -43,9 +44,9 @@ export class WatchConnection {
     }
   }
 
-  /** A member ends a watch that has fallen too far behind. This client does not resume it. */
-  get hasEnded(): boolean {
-    return this.#socket?.destroyed === true;
+  /** Such a watch gets a new snapshot in place of its changes, or is ended. This client does not resume it. */
+  get hasFallenBehind(): boolean {
+    return this.#snapshots > 1 || this.#socket?.destroyed === true;
   }
 
   close(): void {
@@ -56,7 +57,7 @@ export class WatchConnection {
   #connect(): Promise<number | null> {
     const { clientUrl, service, changed } = this.#watched;
     const { hostname: host, port } = new URL(clientUrl);
-    const { promise, resolve } = Promise.withResolvers<number | null>();
+    const { promise, resolve, reject } = Promise.withResolvers<number | null>();
     const callback = (length: number): boolean => {
       const text = buffer.toString("latin1", 0, length);
       if (text.startsWith("HTTP/1.1 503")) resolve(Number(retryAfterHeader.exec(text)?.[1] ?? 1));
@@ -65,14 +66,19 @@ export class WatchConnection {
       const lines = this.#rest.split("\n");
       this.#rest = "";
       for (const line of lines) {
-        if (line.startsWith('{"type":"snapshot"')) resolve(null);
-        else if (line.startsWith('{"type":"put"')) changed(Number(portField.exec(line)?.[1]));
+        if (line.startsWith('{"type":"snapshot"')) {
+          this.#snapshots += 1;
+          resolve(null);
+        } else if (line.startsWith('{"type":"put"')) changed(Number(portField.exec(line)?.[1]));
       }
       return true;
     };
     const localAddress = this.#localAddress;
     this.#socket = connect({ host, port: Number(port), localAddress, onread: { buffer, callback } });
-    this.#socket.on("error", () => {}).once("close", () => resolve(1));
+    this.#socket.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code === "ECONNREFUSED") reject(error);
+    });
+    this.#socket.once("close", () => resolve(1));
     this.#socket.write(
       `GET /v1/watch?service=${service} HTTP/1.1\r\nHost: bench\r\nAccept: application/x-ndjson\r\n\r\n`,
     );
@@ -82,7 +88,8 @@ export class WatchConnection {
 
 /** For changes that were acknowledged and have not arrived. */
 export function reportMissing(watches: readonly WatchConnection[], changes: number): void {
-  const ended = watches.filter(({ hasEnded }) => hasEnded).length;
-  if (ended > 0) reportLimit(`the member ended ${ended} watches, so ${changes} changes did not arrive`);
+  const behind = watches.filter(({ hasFallenBehind }) => hasFallenBehind).length;
+  if (behind > 0)
+    reportLimit(`${behind} watches fell behind or were ended, so ${changes} changes did not arrive`);
   else reportWrong(`${changes} changes did not arrive at watches that are open`);
 }
