@@ -9,7 +9,7 @@ import manifest from "../../../package.json" with { type: "json" };
 import { grpcPortOffset } from "../../../src/protocols/nacos/server.ts";
 import { releaseNames, releases } from "../../../test/release/releases.ts";
 import { freePortRun } from "../../../test/support/free-ports.ts";
-import { exitStatus, reportWrong } from "./verdict.ts";
+import { exitStatus } from "./verdict.ts";
 
 type Options = Readonly<Record<string, string | undefined>>;
 
@@ -150,7 +150,7 @@ function runLoad(program: string, args: readonly string[], environment: Options)
   // An installed package has no compile cache, unless it sets one up itself.
   const env = { ...process.env, NODE_COMPILE_CACHE: undefined, ...environment };
   const { status } = spawnSync(program, args, { stdio: "inherit", env });
-  if (status === exitStatus.wrong) reportWrong("see the failures above");
+  if (status === exitStatus.wrong) process.exitCode = status;
   else if (status !== 0) throw new Error("the load could not finish its measurement. Its reason is above.");
 }
 

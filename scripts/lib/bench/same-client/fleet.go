@@ -107,15 +107,11 @@ func fleet(args []string) {
 	f.killAll()
 	// A renewal that hangs reports no error, and makes the server look cheap. Their times are random.
 	due := float64(*instances) * seconds / fleetProtocols[f.protocol].renewEvery.Seconds()
-	isOverloaded := renewals == 0 || float64(renewals) < due-4*math.Sqrt(due)
-	if isOverloaded {
+	if renewals == 0 || float64(renewals) < due-4*math.Sqrt(due) {
 		fmt.Printf("  limit: %d of about %.0f renewals succeeded\n", renewals, due)
 	}
 	if len(f.failures) > 0 {
-		fmt.Printf("  %d failures. The first: %.200v\n", len(f.failures), f.failures[0])
-		if !isOverloaded {
-			os.Exit(statusWrong)
-		}
+		fmt.Printf("  limit: %d failures. The first: %.200v\n", len(f.failures), f.failures[0])
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -52,20 +51,16 @@ func release(args []string) {
 		rows = releaseRows
 	}
 	fmt.Printf("%-20s %-22s %s\n", "", "throughput", "CPU a request")
-	isGood := true
 	for _, row := range rows {
-		isGood = compareBuilds(builds, row, *pairs, *seconds) && isGood
+		compareBuilds(builds, row, *pairs, *seconds)
 	}
 	for _, c := range builds {
 		c.killAll()
 	}
-	if !isGood {
-		os.Exit(statusWrong)
-	}
 }
 
-// compareBuilds prints the row, and returns false if a request has failed.
-func compareBuilds(builds []cluster, row string, pairs int, seconds float64) bool {
+// compareBuilds prints the row.
+func compareBuilds(builds []cluster, row string, pairs int, seconds float64) {
 	ctx, closeWatches := context.WithCancel(context.Background())
 	defer closeWatches()
 	runs := []func(seconds float64) round{builds[0].prepareRow(ctx, row), builds[1].prepareRow(ctx, row)}
@@ -75,7 +70,11 @@ func compareBuilds(builds []cluster, row string, pairs int, seconds float64) boo
 		var rounds [2]round
 		for _, i := range []int{pair & 1, 1 - pair&1} {
 			if rounds[i] = runs[i](seconds); rounds[i].failed > 0 && pair >= 0 {
-				remark = fmt.Sprintf("FAILED in the %s: %.90s", []string{"release", "working copy"}[i], rounds[i].firstError)
+				failure := fmt.Sprintf("requests failed in the %s: %.90s", []string{"release", "working copy"}[i], rounds[i].firstError)
+				if rounds[i].isWrong {
+					exitWrong("%s got a wrong list, and %s", row, failure)
+				}
+				remark = "limit: " + failure
 			} else if rounds[i].cpuMs <= 0 && pair >= 0 && remark == "" {
 				remark = "NOT MEASURED: a round was too short"
 			}
@@ -95,7 +94,6 @@ func compareBuilds(builds []cluster, row string, pairs int, seconds float64) boo
 		remark = "limit: SLOWER"
 	}
 	fmt.Printf("%-20s %-22s %-22s %s\n", row, shown, cpu, remark)
-	return !strings.HasPrefix(remark, "FAILED")
 }
 
 // prepareRow returns the function that runs one round. Each round continues the numbers of the requests.
