@@ -63,6 +63,14 @@ if (process.argv[2] === "kubernetes") {
   process.exit(await firstMonth(process.argv.slice(3)));
 }
 
+// Handlers of "exit" end the members, and remove an unpacked release.
+for (const [signal, status] of [
+  ["SIGINT", 130],
+  ["SIGTERM", 143],
+  ["SIGHUP", 129],
+] as const)
+  process.once(signal, () => process.exit(status));
+
 const text = { type: "string" } as const;
 const { values, positionals } = parseArgs({
   options: {
@@ -110,13 +118,6 @@ if (values.help === true || run === undefined || !(count > 0 && seconds > 0 && N
   console.log(help);
   process.exit(values.help === true ? 0 : 2);
 }
-// The members end with this process; see Lab.
-for (const [signal, status] of [
-  ["SIGINT", 130],
-  ["SIGTERM", 143],
-  ["SIGHUP", 129],
-] as const)
-  process.once(signal, () => process.exit(status));
 
 console.log(`${kind}: ${count} faults, seed ${seed}`);
 const tally = new Tally();
@@ -142,5 +143,6 @@ async function variantsOf(checkout: string): Promise<readonly Variant[]> {
   }
   const { program, remove } = await unpackRelease(releases[name]);
   process.once("exit", remove);
-  return [own, { ...own, title: against, checkout: join(program, "../../..") }, ...others];
+  const earlier = { ...own, title: against, checkout: join(program, "../../..") };
+  return [{ ...own, title: "now" }, earlier, ...others];
 }
