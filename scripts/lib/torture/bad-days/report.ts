@@ -32,12 +32,17 @@ export interface Played {
 /** Equal plays differ by up to this factor, and by this share of the calls where hardly any fail. */
 const noise = { factor: 1.25, share: 0.01 };
 
-/** Whether consumers lose clearly more calls in the first play than in the second. */
+/** Whether all consumers, or those of one protocol, lose clearly more calls in the first play than in the second. */
 export function isWorse({ reports: [now, before] }: Played): boolean {
   if (!now || !before) return false;
-  const [calls, earlier] = [sumOfCalls(now.rows), sumOfCalls(before.rows)];
-  const failed = failedOf(calls);
-  return failed > noise.factor * failedOf(earlier) + noise.share * (failed + calls.ok);
+  const all = sumOfCalls(now.rows);
+  const margin = noise.share * (failedOf(all) + all.ok);
+  const hasGrown = (calls: Counts, earlier: Counts): boolean =>
+    failedOf(calls) > noise.factor * failedOf(earlier) + margin;
+  return (
+    hasGrown(all, sumOfCalls(before.rows)) ||
+    now.rows.some(({ calls }, i) => hasGrown(calls, before.rows[i]!.calls))
+  );
 }
 
 export function sumOfCalls(all: readonly { readonly calls: Counts }[]): Counts {
