@@ -543,6 +543,21 @@ test("an upgrade during a hold of 1.1.0 removes nothing, not even with an entry 
   expect(shop.registry.instanceCount).toBe(4);
 });
 
+test("after an upgrade, a hold of 1.1.0 still keeps the last to return, and no provider that died later", () => {
+  const returning = [...pods("cart", 3), ...pods("pay", 3), "web1"];
+  const shop = shopOf([...returning, "mail1"], versionBefore("leaderDecides"));
+  shop.living.clear();
+  shop.now += ttlMs;
+  shop.ok({ kind: "noteTrouble", cause: "silence", member: null });
+  for (const pod of returning) shop.living.add(pod);
+  shop.run(5);
+  shop.silence("web1");
+  shop.restart();
+  shop.version = commandVersion;
+  shop.run(11);
+  expect([shop.heldOf("mail1")?.cause, shop.ids("web")]).toEqual(["silence", []]);
+});
+
 test("a very large silent fleet is judged in parts, which together have every instance (long)", () => {
   const shop = new Shop();
   const all = Array.from({ length: 5_000 }, (_, i) =>

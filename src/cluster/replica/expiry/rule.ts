@@ -66,6 +66,7 @@ class Rule {
   /** By service: the expiries of this evaluation, which its window does not have yet. */
   readonly #expiries = new Map<string, number>();
   readonly #awaitedMs = new Map<string, number>();
+  #holdsOfVersion9: readonly TroubleSpan[] | null = null;
   #foundNewcomers: Newcomers | null = null;
   #namespacesWithMarks: ReadonlySet<string> | null = null;
 
@@ -207,12 +208,23 @@ class Rule {
 
     const { all, connected, firstHeardAt } = this.#census.ofNamespace(instance.namespace, silence);
     // The next leader may not know who fell silent with it.
-    const wasMassSilence = isHeldWithNamespace(instance);
+    const wasMassSilence = isHeldWithNamespace(instance) || this.#isHeldAsVersion9(wait);
     const isExplained = this.#lost.failureBehind(silence) !== undefined && firstHeardAt < Infinity;
     const isMassSilence =
       wasMassSilence || (!isExplained && (all.haveFallenSilent || connected.haveFallenSilent));
     const retriesBy = all.areReturning || connected.areReturning ? nextAttemptOf(one) : 0;
     return until(Math.max(retriesBy, isMassSilence ? this.#returnsBy(one) : 0));
+  }
+
+  /**
+   * Before the rule `leaderDecides` a hold marks no instance, and only then are these causes noted as trouble. Such a
+   * note stands for the marks of the providers that were already silent when it began.
+   */
+  #isHeldAsVersion9({ heardAt, dueAt }: Wait): boolean {
+    this.#holdsOfVersion9 ??= this.#troubles.filter(
+      ({ cause }) => cause === "silence" || cause === "connections",
+    );
+    return this.#holdsOfVersion9.some(({ since, lastAt }) => heardAt <= since && dueAt <= lastAt);
   }
 
   /** Each voter probes a sample of the namespace before it reports a silence, and notes if most of that is silent. */
