@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Json } from "../../../../src/api/types.ts";
 import { makeCertificates, makeTokens } from "../../../../src/cli/certificates.ts";
-import releases from "../../../../test/release/releases.json" with { type: "json" };
+import { releases, type ReleaseName } from "../../../../test/release/releases.ts";
 import { waitFor } from "../../../../test/support/wait-for.ts";
 import { execute, type Namespace } from "./namespace.ts";
 
@@ -15,8 +15,8 @@ export const patience = { withinMs: 600_000, everyMs: 1_000 };
 
 export interface Plan {
   readonly image: string;
-  /** With it, the month begins on release 1.0.0. */
-  readonly oldImage: string | undefined;
+  /** The earlier release on which the month begins, if any. */
+  readonly old: { readonly name: ReleaseName; readonly image: string } | undefined;
   readonly members: number;
   /** How many upgrades, and how many rounds of evictions. */
   readonly count: number;
@@ -43,22 +43,22 @@ export class Release {
   }
 
   async install(): Promise<void> {
-    const { image, oldImage, values } = this.plan;
+    const { image, old, values } = this.plan;
     await this.#createSecret();
     const own = [
-      `image=${oldImage ?? image}`,
+      `image=${old?.image ?? image}`,
       `members=${this.members}`,
       "gateways={consul,nacos,etcd,zookeeper,dns}",
       "backups.storage=1Gi",
     ];
-    const source = oldImage === undefined ? join(root, chart) : await this.#oldChart();
+    const source = old === undefined ? join(root, chart) : await this.#chartOf(old.name);
     await this.namespace.helm("install", "rollcall", source, ...asFlags([...own, ...values]));
     await this.untilRolledOut();
   }
 
   /** The manual's step before an upgrade from 1.0.0. */
   async keepOldAddresses(): Promise<void> {
-    const flags = ["--profile=restricted", `--image=${this.plan.oldImage}`];
+    const flags = ["--profile=restricted", `--image=${this.plan.old!.image}`];
     for (const pod of this.pods) await this.namespace.kubectl("debug", pod, ...flags, "--", "sleep", "1d");
     const isRunning = "--for=jsonpath={.status.ephemeralContainerStatuses[0].state.running}";
     await this.namespace.kubectl("wait", "pod", ...this.pods, isRunning);
@@ -117,11 +117,11 @@ export class Release {
     await this.namespace.kubectl("create", "secret", "generic", "rollcall", ...files);
   }
 
-  async #oldChart(): Promise<string> {
+  async #chartOf(name: ReleaseName): Promise<string> {
     const file = join(this.folder, "chart.tgz");
     await execute(
       "git",
-      ["archive", "--prefix=rollcall/", `--output=${file}`, `${releases["1.0.0"]}:${chart}`],
+      ["archive", "--prefix=rollcall/", `--output=${file}`, `${releases[name]}:${chart}`],
       { cwd: root },
     );
     return file;

@@ -1,5 +1,6 @@
 /** What happens to the chart in its first month. The repairs are the recipes of src/manual/kubernetes.md. */
 
+import { releasesSince, type ReleaseName } from "../../../../test/release/releases.ts";
 import { waitFor } from "../../../../test/support/wait-for.ts";
 import { patience, type Release } from "./release.ts";
 import { timeOfDay, type Cost } from "./report.ts";
@@ -7,20 +8,15 @@ import { timeOfDay, type Cost } from "./report.ts";
 interface Step {
   readonly title: string;
   readonly cost: Cost;
+  /** The release that must be installed for this step. */
+  readonly from?: ReleaseName;
   readonly run: (release: Release) => Promise<void>;
 }
 
+export const oldReleases = releasesSince("1.0.0");
+
 export const steps: Readonly<Record<string, Step>> = {
-  "from-1.0.0": {
-    title: "Upgrade from release 1.0.0 and its chart",
-    // A member of 1.0.0 closes its ports before the Service has removed it.
-    cost: "requests",
-    async run(release) {
-      await release.keepOldAddresses();
-      await release.upgrade(`image=${release.plan.image}`);
-      await release.untilRolledOut();
-    },
-  },
+  ...Object.fromEntries(oldReleases.map((name) => [`from-${name}`, upgradeFrom(name)])),
   upgrade: {
     title: "Replace all pods with helm upgrade",
     cost: "nothing",
@@ -84,6 +80,21 @@ export const steps: Readonly<Record<string, Step>> = {
 
 export function say(event: string): void {
   console.log(`  ${timeOfDay()} ${event}`);
+}
+
+function upgradeFrom(name: ReleaseName): Step {
+  // A member of 1.0.0 closes its ports before the Service has removed it.
+  const stopsAtOnce = name === "1.0.0";
+  return {
+    title: `Upgrade from release ${name} and its chart`,
+    cost: stopsAtOnce ? "requests" : "nothing",
+    from: name,
+    async run(release) {
+      if (stopsAtOnce) await release.keepOldAddresses();
+      await release.upgrade(`image=${release.plan.image}`);
+      await release.untilRolledOut();
+    },
+  };
 }
 
 /** A backup that has all writes so far. A member's first new backup may have begun already, so this is its second. */
