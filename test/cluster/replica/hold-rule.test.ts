@@ -558,6 +558,23 @@ test("after an upgrade, a hold of 1.1.0 still keeps the last to return, and no p
   expect([shop.heldOf("mail1")?.cause, shop.ids("web")]).toEqual(["silence", []]);
 });
 
+test("after an upgrade, the providers of a long hold of 1.1.0 get their minute to follow the first that is back", () => {
+  const shop = shopOf([...pods("cart", 3), ...pods("pay", 3)], versionBefore("leaderDecides"));
+  shop.living.clear();
+  for (let i = 0; i < 10; i += 1) {
+    shop.now += ttlMs;
+    shop.ok({ kind: "noteTrouble", cause: "silence", member: null });
+  }
+  shop.living.add("cart1");
+  shop.run(5);
+  shop.restart();
+  shop.version = commandVersion;
+  shop.run(55);
+  expect(shop.ids("cart")).toEqual(pods("cart", 3));
+  shop.run(10);
+  expect(shop.ids("cart")).toEqual(["cart1"]);
+});
+
 test("a very large silent fleet is judged in parts, which together have every instance (long)", () => {
   const shop = new Shop();
   const all = Array.from({ length: 5_000 }, (_, i) =>

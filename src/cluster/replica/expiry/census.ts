@@ -6,7 +6,7 @@
 import { joinNames } from "../../../base/lib/names.ts";
 import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts";
 import type { Departure, Silence, TroubleSpan, PeerFacts } from "../../../state/registry/data/holds.ts";
-import { ownHold, statusOf, type Instance } from "../../../state/registry/model.ts";
+import { statusOf, type Instance } from "../../../state/registry/model.ts";
 import { reconnectMs, returnMs } from "./hold-times.ts";
 import type { LostTime } from "./lost-time.ts";
 
@@ -107,10 +107,11 @@ export class Census {
     this.#now = now;
   }
 
-  ofService(instance: Instance, silence: Silence): ServiceCount {
+  /** `wasHeld`: whether an earlier evaluation has held the instance. */
+  ofService(instance: Instance, silence: Silence, wasHeld: boolean): ServiceCount {
     const name = `${joinNames(instance.namespace, instance.service)} ${silence.isOfCheck}`;
     // A member that has just started does not know since when a peer is back. The mark has the earlier leader's answer.
-    const unknownSince = ownHold(instance) === null ? silence.heardAt : this.#now;
+    const unknownSince = wasHeld ? this.#now : silence.heardAt;
     return once(this.#services, `${name} ${keyOf(silence)} ${unknownSince === this.#now}`, () => {
       const count = { interrupted: 0, uninterrupted: 0, unknown: 0, firstHeardAt: Infinity };
       const siblings = (): Provider[] =>

@@ -282,7 +282,8 @@ class Rule {
       wait.kind === "probe"
         ? this.#notesOfProbes(one).map(({ since }) => since)
         : [this.#census.ofNamespace(provider.instance.namespace, silence).missedAt];
-    return this.#census.ofService(provider.instance, missedBy(silence, Math.min(...shown)));
+    const wasHeld = ownHold(provider.instance) !== null || this.#isHeldAsVersion9(wait);
+    return this.#census.ofService(provider.instance, missedBy(silence, Math.min(...shown)), wasHeld);
   }
 }
 
