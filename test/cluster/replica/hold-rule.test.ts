@@ -1,6 +1,7 @@
 // Single decisions of the rule for holds. `bad-days.test.ts` and `ordinary-days.test.ts` have whole days.
 
 import { expect, test, vi } from "vitest";
+import { LostTime } from "../../../src/cluster/replica/expiry/lost-time.ts";
 import { evaluate } from "../../../src/cluster/replica/expiry/rule.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import type { Trouble } from "../../../src/state/registry/commands.ts";
@@ -573,6 +574,37 @@ test("after an upgrade, the providers of a long hold of 1.1.0 get their minute t
   expect(shop.ids("cart")).toEqual(pods("cart", 3));
   shop.run(10);
   expect(shop.ids("cart")).toEqual(["cart1"]);
+});
+
+test("after an upgrade, a hold of 1.1.0 keeps a connection that broke soon after it began", () => {
+  const shop = shopOf([...pods("cart", 2), ...pods("pay", 2)], versionBefore("leaderDecides"));
+  shop.connect("web1", "n1");
+  shop.living.clear();
+  shop.now += ttlMs;
+  shop.ok({ kind: "noteTrouble", cause: "silence", member: null });
+  shop.now += 4_000;
+  shop.ok({ ...deregister("web1"), service: "web", isDisconnect: true, afterMs: 250 });
+  shop.now += 1_000;
+  shop.ok({ kind: "noteTrouble", cause: "silence", member: null });
+  for (const pod of [...pods("cart", 2), ...pods("pay", 2)]) shop.living.add(pod);
+  shop.run(5);
+  shop.restart();
+  shop.version = commandVersion;
+  shop.run(20);
+  expect(shop.ids("web")).toEqual(["web1"]);
+});
+
+test("after an upgrade, the time between two outages that 1.1.0 has joined does not count as lost", () => {
+  const shop = shopOf(pods("cart", 2), versionBefore("leaderDecides"));
+  shop.silence("cart1");
+  for (const seconds of [0, 25, 25]) {
+    shop.run(seconds);
+    shop.ok({ kind: "noteTrouble", cause: "outage", member: null });
+  }
+  shop.version = commandVersion;
+  shop.run(2);
+  expect(shop.heldOf("cart1")).toMatchObject({ cause: "outage", until: 86_000 });
+  expect(new LostTime(shop.registry.expiry.troubles, shop.now).between(0, shop.now)).toBe(0);
 });
 
 test("a very large silent fleet is judged in parts, which together have every instance (long)", () => {

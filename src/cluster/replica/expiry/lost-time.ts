@@ -34,11 +34,14 @@ export class LostTime {
     this.#ofMembers = troubles.filter(({ cause }) => cause === "member");
   }
 
-  /** For how long the cluster could not take renewals between these times. An outage stops the cluster time. */
+  /**
+   * For how long the cluster could not take renewals between these times. An outage stops the cluster time, so it adds
+   * nothing. Its span may still be long, because 1.1.0 joins the outages of a minute.
+   */
   between(from: number, to: number): number {
     let lostMs = 0;
-    for (const { since, lastAt } of this.#ofCluster)
-      lostMs += Math.max(0, Math.min(lastAt, to) - Math.max(since, from));
+    for (const { cause, since, lastAt } of this.#ofCluster)
+      if (cause === "slow") lostMs += Math.max(0, Math.min(lastAt, to) - Math.max(since, from));
     return lostMs;
   }
 

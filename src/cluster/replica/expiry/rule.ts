@@ -218,13 +218,14 @@ class Rule {
 
   /**
    * Before the rule `leaderDecides` a hold marks no instance, and only then are these causes noted as trouble. Such a
-   * note stands for the marks of the providers that were already silent when it began.
+   * note stands for the marks of the providers that fell silent by its beginning, or within their TTL of it. A
+   * member needs that long to notice a silent connection.
    */
-  #isHeldAsVersion9({ heardAt, dueAt }: Wait): boolean {
+  #isHeldAsVersion9({ heardAt, dueAt, ttlMs }: Wait): boolean {
     this.#holdsOfVersion9 ??= this.#troubles.filter(
       ({ cause }) => cause === "silence" || cause === "connections",
     );
-    return this.#holdsOfVersion9.some(({ since, lastAt }) => heardAt <= since && dueAt <= lastAt);
+    return this.#holdsOfVersion9.some(({ since, lastAt }) => heardAt <= since + ttlMs && dueAt <= lastAt);
   }
 
   /** Each voter probes a sample of the namespace before it reports a silence, and notes if most of that is silent. */
