@@ -95,7 +95,7 @@ test.for(["first", "last"] as const)(
     await register(3_600_000, ...added);
     await expect.poll(listed).toEqual([...living, ...added].sort());
     const { events } = await ask<Json<"recentEvents">>("GET", "/v1/history?type=expired");
-    expect(events.map(({ id }) => id).sort()).toEqual(dead);
+    expect(events.map(({ id }) => id!).sort()).toEqual(dead);
     await cluster.sameState();
   },
 );
