@@ -221,6 +221,24 @@ test.for([
   },
 );
 
+test.for([
+  [{}, 50, 80],
+  [{ protectionHoldMs: 600_000 }, 200, 610],
+] as const)(
+  "with the settings %o and an outage in second %i, protected instances leave in second %i",
+  ([changes, outageAt, seconds]) => {
+    const shop = shopOf(pods("cart", 12));
+    shop.ok({ kind: "setSettings", namespace: "default", service: "cart", changes });
+    shop.silence(...pods("cart", 9));
+    shop.run(outageAt);
+    shop.trouble({ cause: "outage", member: null }, shop.now);
+    shop.run(seconds - outageAt - 1);
+    expect(shop.ids("cart")).toHaveLength(6);
+    shop.run(1);
+    expect(shop.ids("cart")).toHaveLength(3);
+  },
+);
+
 test("connections that close while a few of their service stay open are held for 10 s", () => {
   const shop = new Shop();
   const all = [...pods("cart", 3), ...pods("pay", 3)];
