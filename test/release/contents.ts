@@ -299,7 +299,9 @@ export async function mustStillWork({ http, consul }: Addresses, { checked }: Ho
 }
 
 function withoutTimes(answer: unknown): unknown {
-  return JSON.parse(JSON.stringify(answer), (name, value: unknown) =>
-    ["expiresInMs", "endsInMs"].includes(name) ? undefined : value,
-  );
+  return JSON.parse(JSON.stringify(answer), function (this: object, name, value: unknown) {
+    // Cluster time stands still during an outage. A held instance then gets a later `leavesAt`, in a new revision.
+    const isOfHold = name === "leavesAt" || (name === "revision" && "held" in this);
+    return isOfHold || ["expiresInMs", "endsInMs"].includes(name) ? undefined : value;
+  });
 }
