@@ -157,7 +157,7 @@ class Rule {
     const own = this.#forOwnTrouble(one);
     const ofNamespace = this.#forNamespace(one);
     const delay = own.until > ofNamespace.until ? own : ofNamespace;
-    // Only its mark remembers a protection, so a shorter delay must not replace that.
+    // A protection is recorded only in the mark. If a shorter hold replaced that mark, the protection would end early.
     const mayBeProtected = this.#now >= delay.until || ownHold(instance)?.cause === "protection";
     const ofService = mayBeProtected ? this.#forService(one) : delay;
     const chosen = ofService.until > delay.until ? ofService : delay;
