@@ -23,6 +23,7 @@ export function releasesSince(name: ReleaseName): readonly ReleaseName[] {
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 export interface Release {
+  readonly folder: string;
   /** The main file of its command line. */
   readonly program: string;
   /** The main file of its client library. */
@@ -62,6 +63,7 @@ export async function unpackRelease(commit: string): Promise<Release> {
     folder,
   );
   return {
+    folder,
     program: join(folder, "src/cli/main.ts"),
     client: join(folder, "src/client/registry.ts"),
     remove: () => rmSync(folder, { recursive: true, force: true }),

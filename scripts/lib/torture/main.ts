@@ -112,7 +112,8 @@ if (
     process.exit(2);
   }
   const variants = await variantsOf(checkout);
-  process.exit((await badDays({ names, atOnce, variants, isReal: values.real === true })) ? 0 : 1);
+  const options = { names, atOnce, variants, against: values.against, isReal: values.real === true };
+  process.exit((await badDays(options)) ? 0 : 1);
 }
 if (values.help === true || run === undefined || !(count > 0 && seconds > 0 && Number.isInteger(seed))) {
   console.log(help);
@@ -141,8 +142,8 @@ async function variantsOf(checkout: string): Promise<readonly Variant[]> {
     console.error(`--against ${against}: the releases are ${releaseNames.join(", ")}.`);
     process.exit(2);
   }
-  const { program, remove } = await unpackRelease(releases[name]);
+  const { folder, remove } = await unpackRelease(releases[name]);
   process.once("exit", remove);
-  const earlier = { ...own, title: against, checkout: join(program, "../../..") };
+  const earlier = { ...own, title: against, checkout: folder };
   return [{ ...own, title: "now" }, earlier, ...others];
 }

@@ -27,13 +27,15 @@ interface Options extends Pick<Play, "isReal"> {
   readonly atOnce: number;
   /** Each day is played once in each variant. Only the first can fail. */
   readonly variants: readonly Variant[];
+  /** The release that the second variant runs, if the days are compared with one. */
+  readonly against: string | undefined;
 }
 
 /** Members need most CPU while they start. */
 const startEveryMs = 5_000;
 
 /** Resolves with whether all days passed. */
-export async function badDays({ names, atOnce, variants, isReal }: Options): Promise<boolean> {
+export async function badDays({ names, atOnce, variants, against, isReal }: Options): Promise<boolean> {
   // Builds them once, before the first cluster needs the cores.
   if (isReal) await realClients();
   const workers = Math.min(atOnce, names.length);
@@ -66,8 +68,7 @@ export async function badDays({ names, atOnce, variants, isReal }: Options): Pro
   );
   if (failed.length > 0)
     console.log(`To repeat the others, run the same command with --days ${failed.join()}`);
-  if (variants[1] !== undefined && variants[1].checkout !== variants[0]!.checkout)
-    compare(played, variants[1].title);
+  if (against !== undefined) compare(played, against);
   return failed.length === 0;
 }
 
