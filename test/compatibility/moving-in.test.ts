@@ -312,7 +312,8 @@ test(
       "peer-tls-mode": "tls",
       members: settings.flags["members"]!.replaceAll("http:", "https:"),
     }));
-    await doctorSays("All is well");
+    // The members have just restarted, so they may not have heard every client yet.
+    await doctorSays("Found no problem.");
     const register = `/v1/agent/service/register -X PUT -d '{"Name": "late"}' -sw %{http_code}`;
     await new ShellProcess(`curl http://127.0.0.1:${front.consul}${register}`).printed("400");
     await new ShellProcess(`curl --cacert ${authority} https://127.0.0.1:${front.consul}${register}`).printed(
