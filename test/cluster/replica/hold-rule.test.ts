@@ -239,6 +239,22 @@ test.for([
   },
 );
 
+test("a protection with its own hold time outlasts a cut of the namespace", () => {
+  const shop = shopOf([...pods("cart", 12), ...pods("pay", 20)]);
+  const changes = { protectionHoldMs: 240_000 };
+  shop.ok({ kind: "setSettings", namespace: "default", service: "cart", changes });
+  shop.silence(...pods("cart", 9));
+  shop.run(50);
+  const living = [...shop.living];
+  shop.living.clear();
+  shop.run(20);
+  for (const pod of living) shop.living.add(pod);
+  shop.run(179);
+  expect(shop.ids("cart")).toHaveLength(6);
+  shop.run(1);
+  expect(shop.ids("cart")).toHaveLength(3);
+});
+
 test("connections that close while a few of their service stay open are held for 10 s", () => {
   const shop = new Shop();
   const all = [...pods("cart", 3), ...pods("pay", 3)];

@@ -157,10 +157,10 @@ class Rule {
     const own = this.#forOwnTrouble(one);
     const ofNamespace = this.#forNamespace(one);
     const delay = own.until > ofNamespace.until ? own : ofNamespace;
-    // A protection is recorded only in the mark. If a shorter hold replaced that mark, the protection would end early.
+    // A protection is recorded only in the mark. So only a longer hold may replace that mark.
     const mayBeProtected = this.#now >= delay.until || ownHold(instance)?.cause === "protection";
     const ofService = mayBeProtected ? this.#forService(one) : delay;
-    const chosen = ofService.until > delay.until ? ofService : delay;
+    const chosen = ofService.until >= delay.until ? ofService : delay;
     if (isLetGo || this.#now >= chosen.until || this.#newcomers.haveTakenAddressOf(provider, silence)) {
       const name = joinNames(instance.namespace, instance.service);
       if (isProtectable(one)) this.#expiries.set(name, (this.#expiries.get(name) ?? 0) + 1);
