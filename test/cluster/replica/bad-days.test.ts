@@ -75,6 +75,16 @@ describe("the living stay", () => {
       fleet.pass(65_000);
     });
 
+  property("during an upgrade from 1.1.0, when most connections return sooner than the rest", (seed) => {
+    const fleet = new Fleet(seed, machines(30), [kinds.nacos], versionBefore("leaderDecides"));
+    const end = cutClients(fleet);
+    for (const provider of fleet.providers) provider.breakConnection(4_000);
+    fleet.pass(3_500);
+    end();
+    for (const provider of fleet.providers.slice(6)) provider.reconnect();
+    fleet.pass(10_000);
+  });
+
   property("when a balancer restarts, and the followers report it late", (seed) => {
     const fleet = new Fleet(seed, machines(60), [kinds.nacos]);
     const end = cutClients(fleet);

@@ -6,7 +6,6 @@
  * removes nothing that was renewed.
  */
 
-import { isOfNamespace } from "../../../base/lib/hold-causes.ts";
 import { isInForce } from "../../../state/common/versions.ts";
 import type { Command, End, Mark } from "../../../state/machine/commands.ts";
 import { isSameTrouble, withSpan, type TroubleSpan } from "../../../state/registry/data/holds.ts";
@@ -136,15 +135,14 @@ export class Expiry {
     if (found === null) return null;
     // Such an entry acts on all deadlines, so the others wait for the breaks too, but not for ever.
     if (found.isAwaiting && found.ends.every(({ dueAt }) => now - dueAt < pause.msMax)) return null;
-    for (const cause of new Set(found.holds.map((hold) => hold.cause)))
-      if (isOfNamespace(cause))
-        this.#unnoted = withSpan(this.#unnoted, {
-          cause,
-          member: null,
-          namespace: null,
-          since: now,
-          lastAt: now,
-        });
+    for (const cause of found.causesOfCluster())
+      this.#unnoted = withSpan(this.#unnoted, {
+        cause,
+        member: null,
+        namespace: null,
+        since: now,
+        lastAt: now,
+      });
     return registry.expiry.isAnythingExpiring(now) || registry.expiry.hasBacklog ? { kind: "expire" } : null;
   }
 

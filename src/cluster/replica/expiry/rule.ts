@@ -1,6 +1,6 @@
 /** The rule for holds: decides for each deadline that has passed whether it ends now. `README.md` gives the reasons. */
 
-import { isOfNamespace } from "../../../base/lib/hold-causes.ts";
+import { isOfNamespace, type HoldCause } from "../../../base/lib/hold-causes.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import type { Decisions, End } from "../../../state/machine/commands.ts";
 import type { ExpiryView, Overdue, Provider, ServiceFacts } from "../../../state/machine/expiry-view.ts";
@@ -18,8 +18,8 @@ import { Newcomers } from "./newcomers.ts";
 import type { RecentBreaks } from "./recent-breaks.ts";
 
 export interface Evaluation extends Decisions {
-  /** Every hold of this evaluation, whether it needs a new mark or not. */
-  readonly holds: readonly Hold[];
+  /** Before the rule `leaderDecides`: the causes to note. Each such note holds the providers of all namespaces. */
+  readonly causesOfCluster: () => ReadonlySet<HoldCause>;
   /** Whether any deadline has not ended. */
   readonly keepsAny: boolean;
   /** Whether a broken connection waits for the reports of others. */
@@ -63,6 +63,7 @@ class Rule {
   readonly #locks: Locks;
   readonly #overdue: readonly Overdue[];
   readonly #held = new Map<Instance, Kept>();
+  readonly #heldWithNamespace: (readonly [HoldCause, Case])[] = [];
   /** By service: the expiries of this evaluation, which its window does not have yet. */
   readonly #expiries = new Map<string, number>();
   readonly #awaitedMs = new Map<string, number>();
@@ -91,7 +92,7 @@ class Rule {
         ...newMarks(this.#held.values(), this.#now, this.#wallMs),
         ...this.#view.needlessMarks(this.#now),
       ],
-      holds: Array.from(this.#held.values(), ({ hold }) => hold),
+      causesOfCluster: () => this.#causesOfCluster(),
       keepsAny: ends.length < this.#overdue.length,
       isAwaiting: ready.length < this.#overdue.length,
       work: this.#work,
@@ -173,6 +174,7 @@ class Rule {
       );
     const locksUntil = Math.min(chosen.until, one.mayHaveLocks ? lockEnd() : Infinity);
     const { cause, member, until, isGrowing = false } = chosen;
+    if (isOfNamespace(cause)) this.#heldWithNamespace.push([cause, one]);
     const hold = { cause, member, heardAt: silence.heardAt, until, locksUntil };
     if (chosen.until < (this.#held.get(instance)?.hold.until ?? Infinity))
       this.#held.set(instance, { provider, hold, isGrowing });
@@ -229,6 +231,24 @@ class Rule {
       ({ cause }) => cause === "silence" || cause === "connections",
     );
     return this.#holdsOfVersion9.some(({ since, lastAt }) => heardAt <= since + ttlMs && dueAt <= lastAt);
+  }
+
+  #causesOfCluster(): ReadonlySet<HoldCause> {
+    const causes = new Set<HoldCause>();
+    for (const [cause, one] of this.#heldWithNamespace)
+      if (!causes.has(cause) && this.#isClusterSilent(one)) causes.add(cause);
+    return causes;
+  }
+
+  /**
+   * As in 1.1.0, a hold needs much of the whole cluster, and its notes end when most are back. Otherwise one small
+   * namespace, or one provider that never returns, would keep all dead providers for five minutes.
+   */
+  #isClusterSilent({ wait, silence }: Case): boolean {
+    // The voters have judged the cluster's probes already.
+    if (wait.kind === "probe") return true;
+    const { all, connected } = this.#census.ofCluster(silence, !this.#isHeldAsVersion9(wait));
+    return all.haveFallenSilent || (wait.kind === "connection" && connected.haveFallenSilent);
   }
 
   /** Each voter probes a sample of the namespace before it reports a silence, and notes if most of that is silent. */
