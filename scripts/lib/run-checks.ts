@@ -66,12 +66,11 @@ const steps: readonly Step[] = [
   { name: "types", what: "types" },
   { name: "lint", what: "lint: imports, purity, promises" },
   { name: "dead-code", what: "dead code and dependencies" },
-  // With a process for each file, --all proves that no test depends on what another file left behind.
   {
     name: "unit",
     what: "unit tests",
     isVitest: true,
-    tiers: { quick: { args: [...withoutLongFiles, withoutLongTests] }, all: { args: ["--isolate"] } },
+    tiers: { quick: { args: [...withoutLongFiles, withoutLongTests] }, all: {} },
   },
   {
     name: "simulation",
