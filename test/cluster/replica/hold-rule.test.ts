@@ -255,6 +255,20 @@ test("a protection with its own hold time outlasts a cut of the namespace", () =
   expect(shop.ids("cart")).toHaveLength(3);
 });
 
+test.for([
+  ["before their deadline explains the silence, and all leave", 1, 0],
+  ["after their deadline does not end the protection", 2, 3],
+] as const)("with a TTL of 2 s, a failure of the providers' member %s", ([, failsAt, kept]) => {
+  const shop = new Shop();
+  for (const pod of pods("cart", 6))
+    shop.ok(register(pod, { host: pod, ttlMs: 2_000 }, "cart"), { member: "n1" });
+  shop.run(failsAt);
+  shop.pass(500);
+  shop.trouble({ cause: "member", member: "n1" }, shop.now);
+  shop.run(3);
+  expect(shop.ids("cart")).toHaveLength(kept);
+});
+
 test("connections that close while a few of their service stay open are held for 10 s", () => {
   const shop = new Shop();
   const all = [...pods("cart", 3), ...pods("pay", 3)];

@@ -241,7 +241,7 @@ class Rule {
   }
 
   /**
-   * As in 1.1.0, a hold needs much of the whole cluster, and its notes end when most are back. Otherwise one small
+   * As in 1.1.0, a hold begins and goes on only while 40 % of the whole cluster are silent. Otherwise one small
    * namespace, or one provider that never returns, would keep all dead providers for five minutes.
    */
   #isClusterSilent({ wait, silence }: Case): boolean {
@@ -283,8 +283,8 @@ class Rule {
     const { instance } = provider;
     const { settings, window, sizeBefore, alive } = service;
     const until = (time: number): Delay => ({ cause: "protection", member: null, until: time });
-    if (!isProtectable(one) || this.#lost.failureBehind(silence) !== undefined) return until(0);
     const isKept = ownHold(instance)?.cause === "protection";
+    if (!isProtectable(one) || (!isKept && this.#lost.failureBehind(silence) !== undefined)) return until(0);
     const expired =
       window.removed + (this.#expiries.get(joinNames(instance.namespace, instance.service)) ?? 0);
     if (
