@@ -208,6 +208,10 @@ test("agents of both releases work before and after the members' upgrade, and ta
   await onBoth(mustHaveKept);
   const nodes = () =>
     site.ask<Json<"history">>("GET", "/v1/namespaces/rollcall.consul/services/nodes/history");
+  const heard = async () =>
+    (await nodes()).events.flatMap(({ id, reason }) => (reason?.includes('"serfHealth" passes') ? id : []));
+  // The first heartbeat of a node is an event too.
+  await expect.poll(heard).toEqual(expect.arrayContaining([...names]));
   const { events } = await nodes();
 
   await upgrade(site.cluster, "first");
