@@ -54,8 +54,11 @@ const longFiles = [
   "cli/process",
   "client/package",
   "cluster/storage/kill",
+  "cluster/transport/failures",
   "cluster/transport/tls",
   "links/gate",
+  // Waits in real time.
+  "serving/logins/key-rotation",
 ];
 const withoutLongFiles = longFiles.map((name) => `--exclude=test/${name}.test.ts`);
 /** They also leave out each test whose name ends in "(long)". */
