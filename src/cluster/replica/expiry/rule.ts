@@ -284,6 +284,7 @@ class Rule {
     const { settings, window, sizeBefore, alive } = service;
     const until = (time: number): Delay => ({ cause: "protection", member: null, until: time });
     const isKept = ownHold(instance)?.cause === "protection";
+    // With a short TTL, a member's failure may have come after the deadline. So it ends no protection that has begun.
     if (!isProtectable(one) || (!isKept && this.#lost.failureBehind(silence) !== undefined)) return until(0);
     const expired =
       window.removed + (this.#expiries.get(joinNames(instance.namespace, instance.service)) ?? 0);
