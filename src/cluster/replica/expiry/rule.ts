@@ -283,16 +283,16 @@ class Rule {
     const { instance } = provider;
     const { settings, window, sizeBefore, alive } = service;
     const until = (time: number): Delay => ({ cause: "protection", member: null, until: time });
+    if (!isProtectable(one)) return until(0);
     const isKept = ownHold(instance)?.cause === "protection";
-    // With a short TTL, a member's failure may have come after the deadline. So it ends no protection that has begun.
-    if (!isProtectable(one) || (!isKept && this.#lost.failureBehind(silence) !== undefined)) return until(0);
-    const expired =
-      window.removed + (this.#expiries.get(joinNames(instance.namespace, instance.service)) ?? 0);
-    if (
-      !isKept &&
-      (window.base < settings.protectionMinInstances || expired < mostDown(window.base, settings))
-    )
-      return until(0);
+    // These only prevent a new protection. With a short TTL, a member's failure may have come after the deadline.
+    if (!isKept) {
+      if (this.#lost.failureBehind(silence) !== undefined) return until(0);
+      const expired =
+        window.removed + (this.#expiries.get(joinNames(instance.namespace, instance.service)) ?? 0);
+      if (window.base < settings.protectionMinInstances || expired < mostDown(window.base, settings))
+        return until(0);
+    }
     const count = this.#countOf(one);
     const size = isKept ? Math.max(sizeBefore, window.base) : window.base;
     if (size - (alive - count.interrupted) <= mostDown(size, settings)) return until(0);
