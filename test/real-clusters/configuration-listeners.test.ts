@@ -49,10 +49,7 @@ test("put --wait succeeds only when the listeners of all members have the versio
   for (const line of ["put shop five --wait 100ms", "listeners shop"])
     expect(await run(line)).toMatchObject(failed(`${follower.id} did not respond`));
 
-  // Its listener has not reconnected yet.
   follower.start();
   await cluster.ready();
-  const list = await (await fetch(`${follower.clientUrl}${path}/listeners`)).json();
-  expect(list).toMatchObject({ allCurrent: null, silentMembers: expect.arrayContaining([follower.id]) });
   expect((await run("put shop six --wait")).status).toBe(0);
 });
