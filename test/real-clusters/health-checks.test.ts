@@ -2,6 +2,7 @@
 
 import { Resolver } from "node:dns/promises";
 import { expect, test } from "vitest";
+import type { HistoryEventJson } from "../../src/api/types.ts";
 import { CheckTargets } from "../support/check-targets.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { freePortRun, freePorts } from "../support/free-ports.ts";
@@ -30,8 +31,8 @@ async function register(cluster: TestCluster, targets: CheckTargets, times: obje
 }
 
 /** The events in which an instance went down. */
-async function downs(cluster: TestCluster): Promise<unknown[]> {
-  type History = { events: { reason?: string }[] };
+async function downs(cluster: TestCluster): Promise<HistoryEventJson[]> {
+  type History = { events: HistoryEventJson[] };
   const path = `${service}/history?limit=200&consistency=linearizable`;
   const { body } = await cluster.request<History>(cluster.running[0]!, "GET", path);
   return body.events.filter(({ reason = "" }) => reason.includes("-> down"));
@@ -133,8 +134,10 @@ test("targets that are all silent for longer than the protection lasts all retur
   await cluster.request(cluster.members[0]!, "PUT", `${service}/settings`, { protectionHoldMs: 4_000 });
   await register(cluster, targets, { intervalMs: 1_000, timeoutMs: 500 });
   targets.respond = () => null;
-  await expect.poll(() => counts(cluster)).toMatchObject({ up: 4, suspect: 4, down: 4 });
   await expect.poll(() => counts(cluster)).toMatchObject({ down: count });
+  // A slow test could miss the protection of the second half, but the history shows it.
+  const times = (await downs(cluster)).map(({ at }) => Date.parse(at)).sort((left, right) => left - right);
+  expect(times.at(-4)! - times.at(-5)!).toBeGreaterThan(3_000);
   targets.respond = () => 200;
   await expect.poll(() => counts(cluster)).toMatchObject({ up: count, suspect: 0 });
 });
