@@ -1,6 +1,6 @@
 /** When a leader proposes an expiry. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { decodeCommands } from "../../../src/state/machine/command-codec.ts";
 import { defaultRaftConfig } from "../../../src/cluster/raft/config.ts";
 import type { Applier } from "../../../src/cluster/replica/driver/applier.ts";
@@ -8,6 +8,7 @@ import type { RaftDriver, TimelessInput } from "../../../src/cluster/replica/dri
 import { Expiry } from "../../../src/cluster/replica/expiry/expiry.ts";
 import type { OwnTrouble } from "../../../src/cluster/replica/expiry/own-trouble.ts";
 import { Proposals } from "../../../src/cluster/replica/writes/proposals.ts";
+import { ExpiryView } from "../../../src/state/machine/expiry-view.ts";
 import { aKey, register } from "../../support/commands.ts";
 import { seededRandom } from "../../support/random.ts";
 import { replicaOptions } from "../../support/replica-options.ts";
@@ -138,4 +139,25 @@ test("with holds off, an instance expires in time, even when the queue and the l
   cluster.messageFilter = () => true;
   const isGone = (): boolean => replica.registry.instance(aKey("a")) === null;
   cluster.time.runUntil(isGone, 5_000, "the expiry");
+});
+
+test("a small hold is evaluated ten times a second, and a large one less than half as often (long)", () => {
+  const evaluations = vi.spyOn(ExpiryView.prototype, "overdue");
+  const perSecondWith = (count: number): number => {
+    const cluster = new VirtualCluster({ members: 1, random: seededRandom(5) });
+    const { writes, registry } = cluster.replica(cluster.waitForLeader());
+    const options = { timeoutMs: 5_000, idempotencyKey: null, by: null };
+    for (let round = 0; round < 2; round += 1) {
+      for (let n = 0; n < count; n += 1)
+        writes.submit(register(`p${n}`, { host: `h${n}`, ttlMs: 4_000 }, `s${n % 4}`), options, () => {});
+      cluster.time.runFor(1_000);
+    }
+    cluster.time.runFor(5_000);
+    evaluations.mockClear();
+    cluster.time.runFor(2_000);
+    expect(registry.expiry.markCount).toBe(count);
+    return evaluations.mock.calls.length / 2;
+  };
+  expect(perSecondWith(8)).toBe(10);
+  expect(perSecondWith(3_000)).toSatisfy((rate: number) => rate >= 1 && rate < 5);
 });
