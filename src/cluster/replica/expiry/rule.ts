@@ -99,6 +99,7 @@ class Rule {
     };
   }
 
+  /** An estimate: 15 µs to judge a deadline, and 0.1 µs for each lease in the search for newcomers. */
   get #work(): number {
     const search = this.#foundNewcomers === null ? 0 : this.#view.leaseSlots / 10;
     return 15 * this.#overdue.length + this.#census.work + this.#view.markCount + search;
