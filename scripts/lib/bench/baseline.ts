@@ -3,6 +3,7 @@
 import { BenchCluster } from "./cluster.ts";
 import { Rollcall } from "./rollcall.ts";
 import { requestRound, watchRound } from "./rounds.ts";
+import { reportLimit } from "./verdict.ts";
 
 export async function baseline({
   seconds = "10",
@@ -16,9 +17,8 @@ export async function baseline({
         ? watchRound(system, Number(clients), Number(seconds))
         : requestRound(system, work, Number(clients), Number(seconds)));
       const rate = perSecond.toFixed(0).padStart(7);
-      console.log(
-        `  ${work.padEnd(10)}${rate}/s  ${latencies.toString()}${failed > 0 ? `  failed ${failed}` : ""}`,
-      );
+      console.log(`  ${work.padEnd(10)}${rate}/s  ${latencies.toString()}`);
+      if (failed > 0) reportLimit(`${failed} requests failed`);
     }
   } finally {
     await system.end();

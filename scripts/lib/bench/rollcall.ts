@@ -37,15 +37,17 @@ export class Rollcall {
     return (client) => this.#send(client, request);
   }
 
-  /** Opens a watch at the first member, and calls `changed` for each change. */
-  watch(changed: () => void): Promise<void> {
+  /** Opens a watch at the first member, and calls `changed` for each change. Resolves when it is open, or has ended. */
+  watch(changed: () => void, ended: () => void): Promise<void> {
     const port = Number(new URL(this.#cluster.members[0]?.clientUrl ?? "").port);
     const socket = connect({ host: "127.0.0.1", port });
     this.#watches.push(socket);
     socket.write(
       "GET /v1/watch?service=watched HTTP/1.1\r\nHost: bench\r\nAccept: application/x-ndjson\r\n\r\n",
     );
+    socket.on("error", () => {}).once("close", ended);
     return new Promise((opened) => {
+      socket.once("close", () => opened());
       socket.setEncoding("latin1").on("data", (text: string) => {
         if (text.includes('"type":"snapshot"')) opened();
         if (text.includes('"type":"put"')) changed();

@@ -51,12 +51,18 @@ export async function watchRound(system: Rollcall, watches: number, seconds: num
     missing -= 1;
     if (missing === 0) reachedAll();
   };
-  await Promise.all(Array.from({ length: watches }, () => system.watch(changed)));
+  let hasEnded = false;
+  const ended = (): void => {
+    hasEnded = true;
+    reachedAll();
+  };
+  await Promise.all(Array.from({ length: watches }, () => system.watch(changed, ended)));
   const begunMs = performance.now();
   const run = Date.now().toString(36);
   let changes = 0;
   let failed = 0;
   for (; performance.now() < begunMs + seconds * 1000; changes += 1) {
+    if (hasEnded) throw new Error("the connection of a watch has ended");
     missing = watches;
     const reached = new Promise<void>((resolve) => (reachedAll = resolve));
     sentMs = performance.now();
