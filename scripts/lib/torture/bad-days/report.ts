@@ -32,13 +32,17 @@ export interface Played {
 /** Equal plays differ by up to this factor, and by this share of the calls where hardly any fail. */
 const noise = { factor: 1.25, share: 0.01 };
 
-/** Whether all consumers, or those of one protocol, lose clearly more calls in the first play than in the second. */
+/**
+ * Whether all consumers, or those of one protocol, lose clearly more calls in the first play than in the second. Calls
+ * to a wrong service also count by themselves, because they do harm that fewer failures of another kind do not undo.
+ */
 export function isWorse({ reports: [now, before] }: Played): boolean {
   if (!now || !before) return false;
   const all = sumOfCalls(now.rows);
   const margin = noise.share * (failedOf(all) + all.ok);
+  const misdirectedOf = (calls: Counts): number => calls["wrong service"];
   const hasGrown = (calls: Counts, earlier: Counts): boolean =>
-    failedOf(calls) > noise.factor * failedOf(earlier) + margin;
+    [failedOf, misdirectedOf].some((count) => count(calls) > noise.factor * count(earlier) + margin);
   return (
     hasGrown(all, sumOfCalls(before.rows)) ||
     now.rows.some(({ calls }, i) => hasGrown(calls, before.rows[i]!.calls))
