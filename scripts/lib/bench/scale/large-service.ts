@@ -45,6 +45,7 @@ export async function largeService(program: string, count: number, seconds: numb
         encode("PUT", `/v1/services/many-0/instances/i${turn % count}`, instance),
       );
       if (status !== 200) throw new Error(`a change was answered with ${status}`);
+      for (const watch of watches) watch.missing += 1;
       // What is still missing is reported below.
       await waitFor(() => missing === 0, { what: "all watches have the change" }).catch(() => {});
       await sleep(Math.max(0, sentMs + 1_000 - performance.now()));
@@ -60,7 +61,7 @@ export async function largeService(program: string, count: number, seconds: numb
     );
     if (toAll.percentile(0.99) > reachedAllMsMax)
       reportLimit(`a change needs over ${reachedAllMsMax} ms to reach all`);
-    if (missing > 0) reportMissing(watches, missing);
+    reportMissing(watches);
   } finally {
     pool.close();
     for (const watch of watches) watch.close();

@@ -54,7 +54,7 @@ export async function streams(program: string, asked: number, seconds: number): 
     }
     console.log(`  capacity    ${Math.round(inTime)} changes/s with a p99 under ${inTimeMs} ms`);
     if (inTime === 0) reportLimit(`no rate was in time with ${count} watches. Try a smaller --count`);
-    if (load.lost > 0) reportMissing(load.watches, load.lost);
+    reportMissing(load.watches);
   } finally {
     load.close();
     await cluster.end();
@@ -108,11 +108,10 @@ class Load {
     this.#latencies = new Latencies();
     for (let atMs = 0; atMs < seconds * 1_000 && !isRefused; atMs += batchEveryMs) {
       await sleep(Math.max(0, begunMs + atMs - performance.now()));
-      const request = this.#send(size, begunMs + atMs).catch(() => 0);
+      const request = this.#send(size, begunMs + atMs).catch(() => false);
       requests.push(
-        request.then((status) => {
-          if (status === 200) this.#accepted += size;
-          else isRefused = true;
+        request.then((isAccepted) => {
+          if (!isAccepted) isRefused = true;
         }),
       );
     }
@@ -134,15 +133,19 @@ class Load {
     for (const watch of this.watches) watch.close();
   }
 
-  /** Rejects if too many batches are under way. */
-  #send(size: number, dueMs: number): Promise<number> {
+  /** Resolves with whether the batch was accepted. Rejects if too many batches are under way. */
+  async #send(size: number, dueMs: number): Promise<boolean> {
+    const numbers = Array.from({ length: size }, () => this.#sent++ % this.watches.length);
     const port = this.#dueMs.push(dueMs) - 1;
-    const operations = Array.from({ length: size }, (_, i) => {
-      const service = `s${this.#sent++ % this.watches.length}`;
+    const operations = numbers.map((number, i) => {
       // With few watches, a batch has a service several times. The same registration twice would be only one change.
       const id = String(Math.floor(i / this.watches.length));
-      return { op: "register", service, id, host: "10.0.0.1", port, ttlMs: 600_000 };
+      return { op: "register", service: `s${number}`, id, host: "10.0.0.1", port, ttlMs: 600_000 };
     });
-    return this.#pool.ask(encode("POST", "/v1/batch?timeoutMs=60000", { operations }));
+    const status = await this.#pool.ask(encode("POST", "/v1/batch?timeoutMs=60000", { operations }));
+    if (status !== 200) return false;
+    this.#accepted += size;
+    for (const number of numbers) this.watches[number]!.missing += 1;
+    return true;
   }
 }

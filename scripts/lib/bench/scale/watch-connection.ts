@@ -22,6 +22,8 @@ export interface WatchedService {
 }
 
 export class WatchConnection {
+  /** The changes that have not arrived. The benchmark adds each that was acknowledged. */
+  missing = 0;
   readonly #watched: WatchedService;
   readonly #localAddress: string;
   #socket: Socket | null = null;
@@ -69,7 +71,10 @@ export class WatchConnection {
         if (line.startsWith('{"type":"snapshot"')) {
           this.#snapshots += 1;
           resolve(null);
-        } else if (line.startsWith('{"type":"put"')) changed(Number(portField.exec(line)?.[1]));
+        } else if (line.startsWith('{"type":"put"')) {
+          this.missing -= 1;
+          changed(Number(portField.exec(line)?.[1]));
+        }
       }
       return true;
     };
@@ -86,10 +91,9 @@ export class WatchConnection {
   }
 }
 
-/** For changes that were acknowledged and have not arrived. */
-export function reportMissing(watches: readonly WatchConnection[], changes: number): void {
-  const behind = watches.filter(({ hasFallenBehind }) => hasFallenBehind).length;
-  if (behind > 0)
-    reportLimit(`${behind} watches fell behind or were ended, so ${changes} changes did not arrive`);
-  else reportWrong(`${changes} changes did not arrive at watches that are open`);
+export function reportMissing(watches: readonly WatchConnection[]): void {
+  const lacking = watches.filter(({ missing }) => missing > 0);
+  const behind = lacking.filter(({ hasFallenBehind }) => hasFallenBehind).length;
+  if (behind > 0) reportLimit(`${behind} watches lack changes, because they fell behind or were ended`);
+  if (lacking.length > behind) reportWrong(`${lacking.length - behind} open watches lack changes`);
 }
