@@ -37,7 +37,7 @@ export class Rollcall {
     return (client) => this.#send(client, request);
   }
 
-  /** Opens a watch at the first member, and calls `changed` for each change. Resolves when it is open, or has ended. */
+  /** Opens a watch at the first member, and calls `changed` for each change. Resolves when it is open. */
   watch(changed: () => void, ended: () => void): Promise<void> {
     const port = Number(new URL(this.#cluster.members[0]?.clientUrl ?? "").port);
     const socket = connect({ host: "127.0.0.1", port });
@@ -47,7 +47,6 @@ export class Rollcall {
     );
     socket.on("error", () => {}).once("close", ended);
     return new Promise((opened) => {
-      socket.once("close", () => opened());
       socket.setEncoding("latin1").on("data", (text: string) => {
         if (text.includes('"type":"snapshot"')) opened();
         if (text.includes('"type":"put"')) changed();

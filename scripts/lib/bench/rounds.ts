@@ -2,8 +2,11 @@
 // the programs that use a registry do, and sends its next request when the last one has its response.
 
 import { readFileSync } from "node:fs";
+import { NeverError } from "../../../test/support/wait-for.ts";
 import { Latencies } from "./latencies.ts";
 import type { Rollcall, Work } from "./rollcall.ts";
+
+const lostAfterMs = 60_000;
 
 interface Round {
   readonly perSecond: number;
@@ -51,24 +54,25 @@ export async function watchRound(system: Rollcall, watches: number, seconds: num
     missing -= 1;
     if (missing === 0) reachedAll();
   };
-  let hasEnded = false;
-  const ended = (): void => {
-    hasEnded = true;
-    reachedAll();
-  };
-  await Promise.all(Array.from({ length: watches }, () => system.watch(changed, ended)));
+  const { promise: broken, reject } = Promise.withResolvers<never>();
+  const ended = (): void => reject(new Error("the connection of a watch has ended"));
+  const opened = Promise.all(Array.from({ length: watches }, () => system.watch(changed, ended)));
+  await Promise.race([opened, broken]);
+  const patience = setTimeout(() => reject(new NeverError("open watches lack a change")), lostAfterMs);
   const begunMs = performance.now();
   const run = Date.now().toString(36);
   let changes = 0;
   let failed = 0;
   for (; performance.now() < begunMs + seconds * 1000; changes += 1) {
-    if (hasEnded) throw new Error("the connection of a watch has ended");
     missing = watches;
     const reached = new Promise<void>((resolve) => (reachedAll = resolve));
     sentMs = performance.now();
-    if (await system.change(`${run}-${changes}`)) await reached;
+    const isAccepted = await system.change(`${run}-${changes}`);
+    patience.refresh();
+    if (isAccepted) await Promise.race([reached, broken]);
     else failed += 1;
   }
+  clearTimeout(patience);
   const round = {
     perSecond: changes / ((performance.now() - begunMs) / 1000),
     latencies,
