@@ -165,7 +165,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   // It runs on every machine, so it imports single files, none of which loads the member or zod.
   agent: {
     imports: [
-      "client/own-address.ts",
+      "client/provider/own-address.ts",
       "protocols/consul/check-definitions.ts",
       "protocols/consul/definition-fields.ts",
       "protocols/consul/filter",

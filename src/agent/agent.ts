@@ -8,7 +8,7 @@ import { within } from "../cluster/runtime/node-runtime.ts";
 import { DnsServer, type Origin } from "../base/net/dns-server.ts";
 import { isLoopback } from "../base/net/ip-address.ts";
 import type { Logger } from "../base/observability/logger.ts";
-import { ownAddress } from "../client/own-address.ts";
+import { ownAddress } from "../client/provider/own-address.ts";
 import { ConfigurationError, readConfiguration, type Configuration } from "./files/folder.ts";
 import { Callers } from "./forward/callers.ts";
 import type { Members } from "./forward/contract.ts";

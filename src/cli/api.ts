@@ -4,11 +4,11 @@
  */
 
 import { isCutOff, nobodyResponds, staleResponse } from "../api/diagnosis/cluster.ts";
-import { clock } from "../client/clock.ts";
-import { ClusterClient, type Answer, type Call, type RetryPolicy } from "../client/cluster-client.ts";
+import { clock } from "../client/lib/clock.ts";
+import { ClusterClient, type Answer, type Call, type RetryPolicy } from "../client/cluster/cluster-client.ts";
 import { RegistryError } from "../client/errors.ts";
-import { Members } from "../client/members.ts";
-import type { StreamResponse } from "../client/transport.ts";
+import { Members } from "../client/cluster/members.ts";
+import type { StreamResponse } from "../client/cluster/transport.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "./exit-codes.ts";
 import { reasonOf, type Connection } from "./http.ts";
 import { note } from "./output.ts";

@@ -2,7 +2,7 @@
 
 import { Option, type Command } from "commander";
 import type { ClientList, ClusterClient } from "../api/types.ts";
-import { queryString } from "../client/paths.ts";
+import { queryString } from "../client/cluster/paths.ts";
 import {
   gapsIn,
   lastSeenInWords,

@@ -3,7 +3,7 @@
 import { Argument } from "commander";
 import type { Cluster } from "../api/types.ts";
 import { errorFromResponse } from "../client/errors.ts";
-import { TransportError } from "../client/transport.ts";
+import { TransportError } from "../client/cluster/transport.ts";
 import { reasonOf, type Connection } from "./http.ts";
 import { failureInWords } from "./refusals.ts";
 

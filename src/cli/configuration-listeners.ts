@@ -10,7 +10,7 @@ import {
   type ListenerList,
 } from "../api/configurations.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
-import { namedNamespace, queryString } from "../client/paths.ts";
+import { namedNamespace, queryString } from "../client/cluster/paths.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { note } from "./output.ts";

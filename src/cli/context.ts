@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { Api } from "./api.ts";
-import { HttpTransport } from "../client/transport.ts";
+import { HttpTransport } from "../client/cluster/transport.ts";
 import { cleanToken, tokenRule } from "../base/lib/access-token.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import type { GlobalOptions } from "./global-options.ts";

@@ -28,7 +28,7 @@ import {
   problemsOfToken,
   unsureCredentialsInWords,
 } from "../api/diagnosis/teams.ts";
-import { servicePath } from "../client/paths.ts";
+import { servicePath } from "../client/cluster/paths.ts";
 
 /** A member that takes longer to respond is reported as a problem, milliseconds. */
 const responseMs = 800;

@@ -1,6 +1,6 @@
 /** What every command needs to ask members over HTTP. */
 
-import type { HttpTransport, MemberResponse, TransportError } from "../client/transport.ts";
+import type { HttpTransport, MemberResponse, TransportError } from "../client/cluster/transport.ts";
 import { isCertificateRefused, unknownAuthority } from "../base/lib/connection-failure.ts";
 
 /** The members to ask, and how. */

@@ -11,8 +11,8 @@ import {
 import { counted } from "../base/lib/in-words.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
 import { rollcall } from "../base/lib/own-command.ts";
-import { clock } from "../client/clock.ts";
-import { instancePath } from "../client/paths.ts";
+import { clock } from "../client/lib/clock.ts";
+import { instancePath } from "../client/cluster/paths.ts";
 import type { Api } from "./api.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";

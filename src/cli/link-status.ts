@@ -2,11 +2,11 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { clock } from "../client/clock.ts";
+import { clock } from "../client/lib/clock.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import { parallelMax } from "./many.ts";
-import { inParallel } from "../client/in-parallel.ts";
-import { instancePath, instancesPath } from "../client/paths.ts";
+import { inParallel } from "../client/lib/in-parallel.ts";
+import { instancePath, instancesPath } from "../client/cluster/paths.ts";
 import type { ServiceList } from "../client/types.ts";
 import {
   answerIn,

@@ -18,7 +18,7 @@ import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
 import { parseJsonFile } from "../base/config/json-file.ts";
 import { readConfigFile } from "../base/config/read-file.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
-import { HttpTransport, TransportError, type MemberResponse } from "../client/transport.ts";
+import { HttpTransport, TransportError, type MemberResponse } from "../client/cluster/transport.ts";
 import { isPortFree } from "./is-port-free.ts";
 import { gatewayLines, gatewayOptionsOf, gatewayPortsOf, usualBasePort } from "./local-gateways.ts";
 

@@ -1,6 +1,6 @@
 /** For commands that change many things at once: the question before, and the changes side by side. */
 
-import { inParallel } from "../client/in-parallel.ts";
+import { inParallel } from "../client/lib/in-parallel.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { Progress } from "./progress.ts";
 

@@ -2,10 +2,10 @@
 
 import { departureInWords } from "../api/diagnosis/service.ts";
 import { parallelMax } from "./many.ts";
-import { inParallel } from "../client/in-parallel.ts";
+import { inParallel } from "../client/lib/in-parallel.ts";
 import type { InstanceJson, Json, QuotaJson, ServiceJson } from "../api/types.ts";
 import type { Api } from "./api.ts";
-import { instancePath, queryString, servicesPath, servicePath } from "../client/paths.ts";
+import { instancePath, queryString, servicesPath, servicePath } from "../client/cluster/paths.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import { nearestName } from "../base/lib/nearest-name.ts";

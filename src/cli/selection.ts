@@ -4,9 +4,9 @@
  */
 
 import type { Command } from "commander";
-import { inParallel } from "../client/in-parallel.ts";
+import { inParallel } from "../client/lib/in-parallel.ts";
 import type { InstanceJson, ServiceJson } from "../api/types.ts";
-import { servicePath } from "../client/paths.ts";
+import { servicePath } from "../client/cluster/paths.ts";
 import { hostAndPort, withoutBrackets } from "../base/lib/host-and-port.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { compareText } from "../base/lib/names.ts";

@@ -6,7 +6,7 @@
 import type { Cluster } from "../api/types.ts";
 import { problemsOf, type Survey, type View } from "../api/diagnosis/cluster.ts";
 import { strangerIn } from "../client/errors.ts";
-import { TransportError, type MemberResponse } from "../client/transport.ts";
+import { TransportError, type MemberResponse } from "../client/cluster/transport.ts";
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";
 import { detailInFlags } from "./refusals.ts";
 

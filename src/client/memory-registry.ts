@@ -8,9 +8,9 @@
 import { randomUUID } from "node:crypto";
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
-import { instancePath, servicePath } from "./paths.ts";
-import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
-import type { MemberRequest, MemberResponse, StreamResponse, Transport } from "./transport.ts";
+import { instancePath, servicePath } from "./cluster/paths.ts";
+import { clearInterval, clearTimeout, setInterval, setTimeout } from "./lib/timers.ts";
+import type { MemberRequest, MemberResponse, StreamResponse, Transport } from "./cluster/transport.ts";
 import type { DeclarationChange, Instance, WatchEvent } from "./types.ts";
 
 type Json = Readonly<Record<string, unknown>>;

@@ -3,13 +3,13 @@
  */
 
 import { nearestName } from "../base/lib/nearest-name.ts";
-import type { ElectionOptions } from "./election.ts";
+import type { ElectionOptions } from "./provider/election.ts";
 import { RegistryError } from "./errors.ts";
-import type { ListeningServer } from "./listening-server.ts";
+import type { ListeningServer } from "./provider/listening-server.ts";
 import type { Addresses } from "./memory-registry.ts";
-import type { HealthCheck } from "./registration.ts";
-import type { ServiceOptions } from "./service.ts";
-import type { TlsOptions, Token } from "./transport.ts";
+import type { HealthCheck } from "./provider/registration.ts";
+import type { ServiceOptions } from "./discovery/service.ts";
+import type { TlsOptions, Token } from "./cluster/transport.ts";
 import type { CheckDeclaration, DeclarationChange } from "./types.ts";
 
 export interface RegistryOptions {

@@ -6,23 +6,23 @@
 
 import { randomUUID } from "node:crypto";
 import { EventEmitter } from "node:events";
-import type { Attempt } from "./attempt.ts";
-import { backgroundClock, clock as systemClock, type Clock } from "./clock.ts";
-import { ClusterClient, type Answer, type Call } from "./cluster-client.ts";
-import { elect, type ElectionOptions, type Leadership } from "./election.ts";
+import type { Attempt } from "./calls/attempt.ts";
+import { backgroundClock, clock as systemClock, type Clock } from "./lib/clock.ts";
+import { ClusterClient, type Answer, type Call } from "./cluster/cluster-client.ts";
+import { elect, type ElectionOptions, type Leadership } from "./provider/election.ts";
 import { RegistryError } from "./errors.ts";
-import { addressOf } from "./listening-server.ts";
-import { Members } from "./members.ts";
+import { addressOf } from "./provider/listening-server.ts";
+import { Members } from "./cluster/members.ts";
 import { MemoryRegistry } from "./memory-registry.ts";
 import { checkOptions, shutdownTimes, type Declaration, type RegistryOptions } from "./options.ts";
-import { ownAddress } from "./own-address.ts";
-import { discoverParameters, instancePath, instancesPath, queryString, revisionOf } from "./paths.ts";
-import { Registration } from "./registration.ts";
-import { Renewer } from "./renewer.ts";
-import { SavedLists } from "./saved-lists.ts";
-import { Service, type Ejection, type ServiceOptions } from "./service.ts";
-import { processShutdown, Shutdown, type SignalSource } from "./shutdown.ts";
-import { HttpTransport, type Transport } from "./transport.ts";
+import { ownAddress } from "./provider/own-address.ts";
+import { discoverParameters, instancePath, instancesPath, queryString, revisionOf } from "./cluster/paths.ts";
+import { Registration } from "./provider/registration.ts";
+import { Renewer } from "./provider/renewer.ts";
+import { SavedLists } from "./discovery/saved-lists.ts";
+import { Service, type Ejection, type ServiceOptions } from "./discovery/service.ts";
+import { processShutdown, Shutdown, type SignalSource } from "./provider/shutdown.ts";
+import { HttpTransport, type Transport } from "./cluster/transport.ts";
 import type {
   CallOptions,
   DiscoverQuery,
@@ -33,23 +33,35 @@ import type {
   WatchEvent,
   WatchQuery,
 } from "./types.ts";
-import { watch } from "./watch.ts";
+import { watch } from "./discovery/watch.ts";
 
 export { RegistryError } from "./errors.ts";
 export type { CheckState } from "./types.ts";
 export type { RegistryErrorCode } from "./errors.ts";
-export type { Clock } from "./clock.ts";
-export type { Answer, Call } from "./cluster-client.ts";
-export type { ElectionOptions, Leadership } from "./election.ts";
-export type { ListeningServer } from "./listening-server.ts";
+export type { Clock } from "./lib/clock.ts";
+export type { Answer, Call } from "./cluster/cluster-client.ts";
+export type { ElectionOptions, Leadership } from "./provider/election.ts";
+export type { ListeningServer } from "./provider/listening-server.ts";
 export type { Addresses } from "./memory-registry.ts";
 export type { Declaration, RegistryOptions } from "./options.ts";
-export type { Candidate, PickRequest, Policy, PolicyFunction } from "./policies.ts";
-export type { HealthCheck, Registration, RegistrationEvents, RegistrationState } from "./registration.ts";
-export type { Ejection, Picked, Service, ServiceEvents, ServiceOptions, ServiceState } from "./service.ts";
-export type { Attempt } from "./attempt.ts";
-export type { BroadcastResult, CallDefaults, ServiceRequestInit } from "./service-calls.ts";
-export type { TlsOptions, Token } from "./transport.ts";
+export type { Candidate, PickRequest, Policy, PolicyFunction } from "./calls/policies.ts";
+export type {
+  HealthCheck,
+  Registration,
+  RegistrationEvents,
+  RegistrationState,
+} from "./provider/registration.ts";
+export type {
+  Ejection,
+  Picked,
+  Service,
+  ServiceEvents,
+  ServiceOptions,
+  ServiceState,
+} from "./discovery/service.ts";
+export type { Attempt } from "./calls/attempt.ts";
+export type { BroadcastResult, CallDefaults, ServiceRequestInit } from "./calls/service-calls.ts";
+export type { TlsOptions, Token } from "./cluster/transport.ts";
 export type {
   AnswerSource,
   CallOptions,

@@ -14,7 +14,7 @@ import {
 } from "node:http";
 import type { AddressInfo } from "node:net";
 import { MemoryRegistry } from "./memory-registry.ts";
-import type { MemberRequest } from "./transport.ts";
+import type { MemberRequest } from "./cluster/transport.ts";
 
 /** A request that a member has received. */
 export interface Received {

@@ -4,7 +4,7 @@
  */
 
 import type { InstanceJson } from "../api/types.ts";
-import { instancePath, servicePath } from "../client/paths.ts";
+import { instancePath, servicePath } from "../client/cluster/paths.ts";
 import type { AccessRight } from "../base/lib/access-token.ts";
 import { isDrainable, registersAgain, remarkOn } from "../api/diagnosis/service.ts";
 import { rollcall } from "../base/lib/own-command.ts";

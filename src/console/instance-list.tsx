@@ -7,7 +7,7 @@ import type { InstanceJson, Json } from "../api/types.ts";
 import { hostAndPort } from "../base/lib/host-and-port.ts";
 import { counted, timeInWords } from "../base/lib/in-words.ts";
 import { shownMetadata } from "../base/lib/reserved.ts";
-import { instancePath } from "../client/paths.ts";
+import { instancePath } from "../client/cluster/paths.ts";
 import { ActionDialog } from "./action-dialog.tsx";
 import { actionsFor } from "./actions.ts";
 import type { App } from "./app.ts";

@@ -2,7 +2,7 @@
 
 import type { Json } from "../api/types.ts";
 import { ask } from "./api.ts";
-import { servicesPath } from "../client/paths.ts";
+import { servicesPath } from "../client/cluster/paths.ts";
 
 const askEveryMs = 2_000;
 /** The most ids in one request. */

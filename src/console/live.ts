@@ -8,7 +8,7 @@
  */
 
 import type { Cluster, Json, RecentEvent, ServiceSettings } from "../api/types.ts";
-import { servicePath, servicesPath } from "../client/paths.ts";
+import { servicePath, servicesPath } from "../client/cluster/paths.ts";
 import { parseGrants, type Grant } from "../base/lib/access-token.ts";
 import { backoffMs } from "../base/lib/backoff.ts";
 import { ApiError, ask, send } from "./api.ts";

@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { Json } from "../api/types.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { isReserved } from "../base/lib/reserved.ts";
-import { inParallel } from "../client/in-parallel.ts";
+import { inParallel } from "../client/lib/in-parallel.ts";
 import { readOnce, type Live } from "./live.ts";
 import { Mark } from "./marks.tsx";
 import type { Service } from "./registry.ts";

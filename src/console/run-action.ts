@@ -2,8 +2,8 @@
 
 import { isUnfinished, pollingGaps, pollingProgress } from "../api/diagnosis/polling.ts";
 import type { Json } from "../api/types.ts";
-import { awaitPolls } from "../client/await-polls.ts";
-import { inParallel } from "../client/in-parallel.ts";
+import { awaitPolls } from "../client/provider/await-polls.ts";
+import { inParallel } from "../client/lib/in-parallel.ts";
 import type { Action, ApiRequest, Input } from "./actions.ts";
 import { ApiError, ask } from "./api.ts";
 import type { Live } from "./live.ts";

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import { percentInWords, problemsOfSplit, sharesOf, type VersionShare } from "../api/diagnosis/split.ts";
 import type { InstanceJson } from "../api/types.ts";
-import { servicePath } from "../client/paths.ts";
+import { servicePath } from "../client/cluster/paths.ts";
 import { ActionDialog } from "./action-dialog.tsx";
 import { splitActions, versionActions, type Action } from "./actions.ts";
 import type { App } from "./app.ts";

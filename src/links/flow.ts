@@ -1,7 +1,7 @@
 /** Connects the reconciler to real sides: keeps their listings current, writes each plan, and renews the copies. */
 
 import { fullJitter } from "../base/lib/backoff.ts";
-import { clock, sleep } from "../client/clock.ts";
+import { clock, sleep } from "../client/lib/clock.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import { reasonOf } from "./link-error.ts";
 import { Listing } from "./listing.ts";

@@ -8,7 +8,7 @@
 
 import { createHmac, randomBytes } from "node:crypto";
 import { RegistryError } from "../client/errors.ts";
-import { instancesPath, type InstanceName } from "../client/paths.ts";
+import { instancesPath, type InstanceName } from "../client/cluster/paths.ts";
 import type { Registry } from "../client/registry.ts";
 import type { ServiceList } from "../client/types.ts";
 import { ledgerService, linkSecretsNamespace, linksNamespace } from "../base/lib/link-marks.ts";

@@ -4,7 +4,7 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { clock, sleep } from "../client/clock.ts";
+import { clock, sleep } from "../client/lib/clock.ts";
 import { RegistryError } from "../client/errors.ts";
 import type { Leadership, Registration } from "../client/registry.ts";
 import { answerQuestions } from "./questions.ts";

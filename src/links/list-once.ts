@@ -1,6 +1,6 @@
 /** Reads sides once, for what a link does on demand. */
 
-import { clock, sleep } from "../client/clock.ts";
+import { clock, sleep } from "../client/lib/clock.ts";
 import { LinkError } from "./link-error.ts";
 import { untilFirstEnds } from "./tasks.ts";
 import type { Wiring } from "./wiring.ts";

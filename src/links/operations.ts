@@ -1,6 +1,6 @@
 /** What is done to a link once: a dry run, its removal, and the removal of the copies of another link. */
 
-import { instancePath, instancesPath, servicePath, type InstanceName } from "../client/paths.ts";
+import { instancePath, instancesPath, servicePath, type InstanceName } from "../client/cluster/paths.ts";
 import type { ServiceList } from "../client/types.ts";
 import { recordId } from "../api/diagnosis/links.ts";
 import { ledgerService, linksNamespace, servicesOfLink } from "../base/lib/link-marks.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Answers, Comparison, Question } from "../api/diagnosis/links.ts";
-import { clock, sleep } from "../client/clock.ts";
+import { clock, sleep } from "../client/lib/clock.ts";
 import { reasonOf } from "./link-error.ts";
 import { whenListed } from "./list-once.ts";
 import type { LinkRecord, StoredRecord } from "./record.ts";

@@ -5,7 +5,7 @@
 
 import { permanentMark } from "../base/lib/reserved.ts";
 import { RegistryError } from "../client/errors.ts";
-import { instancePath, servicesPath } from "../client/paths.ts";
+import { instancePath, servicesPath } from "../client/cluster/paths.ts";
 import type { Registry } from "../client/registry.ts";
 import type { DeclarationChange } from "../client/types.ts";
 import { digestsIn, recordId, type KeysDirection, type Question } from "../api/diagnosis/links.ts";

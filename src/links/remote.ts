@@ -2,7 +2,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import type { z } from "zod";
-import { clock } from "../client/clock.ts";
+import { clock } from "../client/lib/clock.ts";
 import {
   HttpTransport,
   readResponse,
@@ -10,8 +10,8 @@ import {
   type MemberRequest,
   type MemberResponse,
   type TlsOptions,
-} from "../client/transport.ts";
-import { linesOf } from "../client/watch.ts";
+} from "../client/cluster/transport.ts";
+import { linesOf } from "../client/discovery/watch.ts";
 import { httpUrls, type Address } from "./address.ts";
 import type { Refusal } from "./side.ts";
 

@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 import type { Survey } from "../api/diagnosis/links.ts";
-import { clock } from "../client/clock.ts";
+import { clock } from "../client/lib/clock.ts";
 import { parseAddress } from "./address.ts";
 import { isShared, type Key } from "./keys.ts";
 import { Ledger } from "./ledger.ts";

@@ -1,6 +1,6 @@
 /** Tasks that run side by side, and a way for one to wake another. */
 
-import { clock } from "../client/clock.ts";
+import { clock } from "../client/lib/clock.ts";
 
 /** Runs the tasks until the first one ends, then stops the others and waits for them. Ends as the first one did. */
 export async function untilFirstEnds(

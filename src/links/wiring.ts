@@ -1,6 +1,6 @@
 /** Which sides and flows a link has, for each kind of registry. */
 
-import { clock } from "../client/clock.ts";
+import { clock } from "../client/lib/clock.ts";
 import { Registry } from "../client/registry.ts";
 import type { KeysDirection } from "../api/diagnosis/links.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";

@@ -2,7 +2,7 @@
 
 import { expect } from "vitest";
 import { keyPath } from "../../src/api/key-stores.ts";
-import { inParallel } from "../../src/client/in-parallel.ts";
+import { inParallel } from "../../src/client/lib/in-parallel.ts";
 import { CheckTargets } from "../support/check-targets.ts";
 import type { TestCluster } from "../support/cluster.ts";
 

@@ -8,7 +8,7 @@ import { restoreClock, stopClock } from "../support/fake-clock.ts";
 afterEach(restoreClock);
 
 // The client library keeps Node's own timers, which a fake clock does not reach.
-vi.mock("../../src/client/timers.ts", async (original) => ({
+vi.mock("../../src/client/lib/timers.ts", async (original) => ({
   ...(await original()),
   setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),
   clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),

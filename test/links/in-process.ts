@@ -1,9 +1,9 @@
 /** A link in the test's own process, between members without a cluster. */
 
 import { onTestFinished } from "vitest";
-import { machineClock } from "../../src/client/clock.ts";
+import { machineClock } from "../../src/client/lib/clock.ts";
 import { Registry } from "../../src/client/registry.ts";
-import * as timers from "../../src/client/timers.ts";
+import * as timers from "../../src/client/lib/timers.ts";
 import { linkOf } from "../../src/api/diagnosis/links.ts";
 import { linksNamespace } from "../../src/base/lib/link-marks.ts";
 import { LinkProcess } from "../../src/links/link.ts";

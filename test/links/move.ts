@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import { instancesPath } from "../../src/client/paths.ts";
+import { instancesPath } from "../../src/client/cluster/paths.ts";
 import type { ServiceList } from "../../src/client/types.ts";
 import { linkOf, obstaclesOf, type Link } from "../../src/api/diagnosis/links.ts";
 import { linksNamespace } from "../../src/base/lib/link-marks.ts";

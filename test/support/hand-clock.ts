@@ -1,6 +1,6 @@
 /** A clock for tests of the SDK that only moves when the test says so. */
 
-import type { Cancel, Clock } from "../../src/client/clock.ts";
+import type { Cancel, Clock } from "../../src/client/lib/clock.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
 export class HandClock implements Clock {

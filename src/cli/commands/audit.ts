@@ -1,7 +1,7 @@
 import { Option, type Command } from "commander";
 import { toTheSecond } from "../../base/lib/in-words.ts";
 import type { AuditEntry, Json } from "../../api/types.ts";
-import { queryString } from "../../client/paths.ts";
+import { queryString } from "../../client/cluster/paths.ts";
 import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { authorInWords } from "../../base/lib/person.ts";

@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { Option, type Command } from "commander";
-import { namedNamespace, queryString } from "../../client/paths.ts";
+import { namedNamespace, queryString } from "../../client/cluster/paths.ts";
 import {
   configurationPath,
   listenersInWords,

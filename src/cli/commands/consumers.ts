@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { servicePath } from "../../client/paths.ts";
+import { servicePath } from "../../client/cluster/paths.ts";
 import { limitOption, printClients } from "../client-table.ts";
 import { contextOf } from "../context.ts";
 import { serviceName } from "../instance-arguments.ts";

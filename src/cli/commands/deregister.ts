@@ -2,7 +2,7 @@ import type { Json } from "../../api/types.ts";
 import { registersAgain } from "../../api/diagnosis/service.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
-import { instancePath } from "../../client/paths.ts";
+import { instancePath } from "../../client/cluster/paths.ts";
 import { contextOf } from "../context.ts";
 import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
 import { note } from "../output.ts";

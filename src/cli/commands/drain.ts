@@ -7,7 +7,7 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
-import { instancePath, type InstanceName } from "../../client/paths.ts";
+import { instancePath, type InstanceName } from "../../client/cluster/paths.ts";
 import { duration } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";

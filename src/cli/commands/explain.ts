@@ -5,7 +5,7 @@ import { remarksOnChecks } from "../../api/diagnosis/checks.ts";
 import { causesInWords, heldInWords } from "../../api/diagnosis/held.ts";
 import { percentInWords, sharesOf, type VersionShare } from "../../api/diagnosis/split.ts";
 import type { Command } from "commander";
-import { queryString, servicePath } from "../../client/paths.ts";
+import { queryString, servicePath } from "../../client/cluster/paths.ts";
 import { writeName } from "../../base/lib/written-names.ts";
 import { collect, collectPair } from "../arguments.ts";
 import { contextOf } from "../context.ts";

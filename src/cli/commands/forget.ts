@@ -1,5 +1,5 @@
 import type { ServiceJson } from "../../api/types.ts";
-import { servicePath } from "../../client/paths.ts";
+import { servicePath } from "../../client/cluster/paths.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { readName, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";

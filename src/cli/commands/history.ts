@@ -4,7 +4,7 @@ import { timeInWords, toTheSecond } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
-import { namedNamespace, queryString, servicePath } from "../../client/paths.ts";
+import { namedNamespace, queryString, servicePath } from "../../client/cluster/paths.ts";
 import type { Api } from "../api.ts";
 import { collect, pointInTime, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";

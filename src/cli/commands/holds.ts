@@ -6,7 +6,7 @@ import { releasedMax } from "../../base/lib/hold-causes.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
-import { servicePath } from "../../client/paths.ts";
+import { servicePath } from "../../client/cluster/paths.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { serviceAndId } from "../instance-arguments.ts";

@@ -5,7 +5,7 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import { flagFor, isPermanent, remarkOn } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
-import type { InstanceName } from "../../client/paths.ts";
+import type { InstanceName } from "../../client/cluster/paths.ts";
 import { collect, once } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";

@@ -1,6 +1,6 @@
 import { Argument, type Command } from "commander";
 import type { Json, ListedKey } from "../../api/types.ts";
-import { queryString } from "../../client/paths.ts";
+import { queryString } from "../../client/cluster/paths.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { keyPath, keyStoreNames, type KeyStoreName } from "../../api/key-stores.ts";
 import { rollcall } from "../../base/lib/own-command.ts";

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { TransportError } from "../../client/transport.ts";
+import { TransportError } from "../../client/cluster/transport.ts";
 import { reasonOf } from "../http.ts";
 import { note } from "../output.ts";
 import { memberTable } from "../member-table.ts";

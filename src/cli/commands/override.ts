@@ -1,7 +1,7 @@
 import type { Json } from "../../api/types.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { Option, type Command } from "commander";
-import { instancePath, type InstanceName } from "../../client/paths.ts";
+import { instancePath, type InstanceName } from "../../client/cluster/paths.ts";
 import { collect, duration, wholeNumber } from "../arguments.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { contextOf, type Context } from "../context.ts";

@@ -2,7 +2,7 @@ import { permanentMark } from "../../base/lib/reserved.ts";
 import type { Json } from "../../api/types.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
-import { instancePath, namedNamespace } from "../../client/paths.ts";
+import { instancePath, namedNamespace } from "../../client/cluster/paths.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { contextOf, type Context } from "../context.ts";
 import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../declaration.ts";

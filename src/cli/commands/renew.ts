@@ -4,7 +4,7 @@ import type { Json } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
-import { instancePath } from "../../client/paths.ts";
+import { instancePath } from "../../client/cluster/paths.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";

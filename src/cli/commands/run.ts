@@ -11,7 +11,7 @@ import type { Declaration, Registry } from "../../client/registry.ts";
 import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
 import { pollingGaps } from "../../api/diagnosis/polling.ts";
 import type { Json } from "../../api/types.ts";
-import { instancePath, queryString } from "../../client/paths.ts";
+import { instancePath, queryString } from "../../client/cluster/paths.ts";
 import type { Api } from "../api.ts";
 import { duration } from "../arguments.ts";
 import { PollWaiter, serviceTitle } from "../polls.ts";

@@ -1,5 +1,5 @@
 import type { Json, SettingsJson } from "../../api/types.ts";
-import { servicePath } from "../../client/paths.ts";
+import { servicePath } from "../../client/cluster/paths.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
 import { readName } from "../../base/lib/written-names.ts";

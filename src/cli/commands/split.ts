@@ -6,7 +6,7 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { sumOf, type TrafficSplit } from "../../base/lib/traffic-split.ts";
 import { readName, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
-import { servicePath } from "../../client/paths.ts";
+import { servicePath } from "../../client/cluster/paths.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { instancesOf, mustKnowService } from "../registry.ts";

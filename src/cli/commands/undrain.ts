@@ -1,7 +1,7 @@
 import type { Json } from "../../api/types.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
-import { instancePath, type InstanceName } from "../../client/paths.ts";
+import { instancePath, type InstanceName } from "../../client/cluster/paths.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";

@@ -1,7 +1,7 @@
 /** The audit trail. The search and the kind are in the address, so that a finding can be shared. */
 
 import type { Json } from "../../api/types.ts";
-import { queryString } from "../../client/paths.ts";
+import { queryString } from "../../client/cluster/paths.ts";
 import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import { authorInWords } from "../../base/lib/person.ts";

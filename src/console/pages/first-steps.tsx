@@ -1,7 +1,7 @@
 /** Shown while nothing is registered: how to begin. The page changes by itself when it has worked. */
 
 import { useState } from "preact/hooks";
-import { instancePath } from "../../client/paths.ts";
+import { instancePath } from "../../client/cluster/paths.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { memberUrl, token } from "../api.ts";

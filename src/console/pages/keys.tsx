@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { Json, ListedKey } from "../../api/types.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { keyStoreNames, keyStoreTitles, type KeyStoreName } from "../../api/key-stores.ts";
-import { queryString } from "../../client/paths.ts";
+import { queryString } from "../../client/cluster/paths.ts";
 import { ask } from "../api.ts";
 import type { App } from "../app.ts";
 import { KeyDialog, NewKeyDialog } from "../key-dialog.tsx";

@@ -3,7 +3,7 @@
 import type { Json } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import type { Person } from "../../base/lib/person.ts";
-import { queryString } from "../../client/paths.ts";
+import { queryString } from "../../client/cluster/paths.ts";
 import { ask } from "../api.ts";
 import type { App } from "../app.ts";
 import { Status, useRequests } from "../form-dialog.tsx";

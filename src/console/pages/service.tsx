@@ -6,7 +6,7 @@ import type { Code } from "../../api/diagnosis/verdict.ts";
 import { useState } from "preact/hooks";
 import type { Json, HistoryEventJson, InstanceJson } from "../../api/types.ts";
 import { counted } from "../../base/lib/in-words.ts";
-import { servicePath } from "../../client/paths.ts";
+import { servicePath } from "../../client/cluster/paths.ts";
 import { ActionDialog } from "../action-dialog.tsx";
 import { isReleasable, release } from "../actions.ts";
 import type { App } from "../app.ts";

@@ -1,9 +1,9 @@
 /** What Consul's catalog and its KV store have in common: the token, the datacenter, and blocking queries. */
 
 import type { z } from "zod";
-import { clock, sleep } from "../../client/clock.ts";
-import { queryString } from "../../client/paths.ts";
-import type { MemberResponse } from "../../client/transport.ts";
+import { clock, sleep } from "../../client/lib/clock.ts";
+import { queryString } from "../../client/cluster/paths.ts";
+import type { MemberResponse } from "../../client/cluster/transport.ts";
 import { bodyOf, RemoteHttp, type Remote, type Request } from "../remote.ts";
 
 const waitMs = 20_000;

@@ -9,12 +9,12 @@
 
 import { hash } from "node:crypto";
 import { z } from "zod";
-import { clock, sleep } from "../../client/clock.ts";
+import { clock, sleep } from "../../client/lib/clock.ts";
 import { joinNames, splitNames } from "../../base/lib/names.ts";
 import type { InstanceEntry, LinkedInstance } from "../instances.ts";
 import { bodyOf, isSuccess } from "../remote.ts";
 import type { Listener } from "../side.ts";
-import { inParallel } from "../../client/in-parallel.ts";
+import { inParallel } from "../../client/lib/in-parallel.ts";
 import { Bell, untilFirstEnds } from "../tasks.ts";
 import type { ConsulApi } from "./consul-api.ts";
 

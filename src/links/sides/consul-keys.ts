@@ -4,7 +4,7 @@ import { z } from "zod";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, refusalOf, type Remote } from "../remote.ts";
 import type { Listener, Put, Refusal, Target } from "../side.ts";
-import { inParallel } from "../../client/in-parallel.ts";
+import { inParallel } from "../../client/lib/in-parallel.ts";
 import { untilFirstEnds } from "../tasks.ts";
 import { ConsulApi } from "./consul-api.ts";
 

@@ -1,6 +1,6 @@
 /** The instances in Consul's catalog: https://developer.hashicorp.com/consul/api-docs/catalog */
 
-import { inParallel } from "../../client/in-parallel.ts";
+import { inParallel } from "../../client/lib/in-parallel.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { fromConsul, toConsul } from "../../protocols/consul/copies.ts";
 import {

@@ -3,13 +3,13 @@
 import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
 import { z } from "zod";
-import { clock, sleep } from "../../client/clock.ts";
-import type { MemberResponse } from "../../client/transport.ts";
+import { clock, sleep } from "../../client/lib/clock.ts";
+import type { MemberResponse } from "../../client/cluster/transport.ts";
 import { firstLeaseOf, isLeaseOfLink, isLinkLease, leasesOfLink } from "../../base/lib/link-marks.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, refusalOf, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
 import { copyTtlMs, type Listener, type Owner, type Put, type Refusal, type Target } from "../side.ts";
-import { inParallel } from "../../client/in-parallel.ts";
+import { inParallel } from "../../client/lib/in-parallel.ts";
 import { untilFirstEnds } from "../tasks.ts";
 
 /** Numbers of 64 bits are strings, and a field that is zero or false is left out. */

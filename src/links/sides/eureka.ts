@@ -2,8 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
-import { inParallel } from "../../client/in-parallel.ts";
-import { clock, sleep } from "../../client/clock.ts";
+import { inParallel } from "../../client/lib/in-parallel.ts";
+import { clock, sleep } from "../../client/lib/clock.ts";
 import { joinNames, splitNames } from "../../base/lib/names.ts";
 import { fromEureka, hashcodeOfCounts, idInEureka, toEureka } from "../../protocols/eureka/copies.ts";
 import {

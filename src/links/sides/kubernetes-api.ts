@@ -1,7 +1,7 @@
 /** EndpointSlices in one namespace of Kubernetes: https://kubernetes.io/docs/reference/using-api/api-concepts/ */
 
 import { z } from "zod";
-import { queryString } from "../../client/paths.ts";
+import { queryString } from "../../client/cluster/paths.ts";
 import { RemoteHttp, type Remote } from "../remote.ts";
 import type { Entry, Listener } from "../side.ts";
 

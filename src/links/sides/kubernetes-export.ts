@@ -3,8 +3,8 @@
 import { hash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
 import { z } from "zod";
-import { inParallel } from "../../client/in-parallel.ts";
-import { queryString } from "../../client/paths.ts";
+import { inParallel } from "../../client/lib/in-parallel.ts";
+import { queryString } from "../../client/cluster/paths.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { takesCalls, type InstanceEntry, type LinkedInstance } from "../instances.ts";

@@ -5,8 +5,8 @@
  */
 
 import { z } from "zod";
-import { clock } from "../../client/clock.ts";
-import type { MemberResponse } from "../../client/transport.ts";
+import { clock } from "../../client/lib/clock.ts";
+import type { MemberResponse } from "../../client/cluster/transport.ts";
 import { readService } from "../../protocols/nacos/names.ts";
 import { bodyOf, isSuccess, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
 

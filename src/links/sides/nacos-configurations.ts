@@ -5,9 +5,9 @@
 
 import { hash } from "node:crypto";
 import { z } from "zod";
-import { inParallel } from "../../client/in-parallel.ts";
+import { inParallel } from "../../client/lib/in-parallel.ts";
 import { Bell, untilFirstEnds } from "../tasks.ts";
-import { clock, sleep } from "../../client/clock.ts";
+import { clock, sleep } from "../../client/lib/clock.ts";
 import { sorted } from "../instances.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";

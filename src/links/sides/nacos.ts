@@ -1,8 +1,8 @@
 /** The instances in one namespace of Nacos, through its HTTP API. */
 
 import { z } from "zod";
-import { inParallel } from "../../client/in-parallel.ts";
-import { clock, sleep } from "../../client/clock.ts";
+import { inParallel } from "../../client/lib/in-parallel.ts";
+import { clock, sleep } from "../../client/lib/clock.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { joinNames } from "../../base/lib/names.ts";

@@ -2,10 +2,10 @@
 
 import { isReserved } from "../../base/lib/reserved.ts";
 import type { Json } from "../../api/types.ts";
-import { clock, sleep } from "../../client/clock.ts";
-import { behindMsMax } from "../../client/cluster-client.ts";
+import { clock, sleep } from "../../client/lib/clock.ts";
+import { behindMsMax } from "../../client/cluster/cluster-client.ts";
 import { RegistryError } from "../../client/errors.ts";
-import { servicesPath } from "../../client/paths.ts";
+import { servicesPath } from "../../client/cluster/paths.ts";
 import type { Registry } from "../../client/registry.ts";
 import type { Instance } from "../../client/types.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";

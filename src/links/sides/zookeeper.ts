@@ -5,7 +5,7 @@ import { linkSessionsPath } from "../../base/lib/link-marks.ts";
 import { copyOfKey, isPersistent, isShared, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import type { Remote } from "../remote.ts";
 import type { Listener, Owner, Put, Refusal, Target } from "../side.ts";
-import { inParallel } from "../../client/in-parallel.ts";
+import { inParallel } from "../../client/lib/in-parallel.ts";
 import { Bell } from "../tasks.ts";
 import { errors, operations, ZooKeeperSession, type Connection } from "./zookeeper-session.ts";
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../src/base/observability/logger.ts";
-import { clock } from "../../../src/client/clock.ts";
+import { clock } from "../../../src/client/lib/clock.ts";
 import { parseAddress } from "../../../src/links/address.ts";
 import { Followed } from "../../../src/links/flow.ts";
 import type { Key } from "../../../src/links/keys.ts";

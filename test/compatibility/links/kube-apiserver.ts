@@ -4,7 +4,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished, type TestContext } from "vitest";
-import { HttpTransport, type MemberRequest } from "../../../src/client/transport.ts";
+import { HttpTransport, type MemberRequest } from "../../../src/client/cluster/transport.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";

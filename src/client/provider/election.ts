@@ -1,0 +1,142 @@
+/**
+ * Leader election: exactly one of several processes holds the instance `leader` of the service `NAME:leader`. When it
+ * goes away, the next one takes over.
+ *
+ * A process that was paused may believe for a moment that it still leads. So whatever the leader changes elsewhere
+ * should carry its token, and be refused when a higher one has been seen ("fencing").
+ * https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html
+ */
+
+import { randomUUID } from "node:crypto";
+import { fullJitter } from "../../base/lib/backoff.ts";
+import { untilFree } from "./claim.ts";
+import { sleep } from "../lib/clock.ts";
+import type { ClusterClient } from "../cluster/cluster-client.ts";
+import { RegistryError } from "../errors.ts";
+import { Lease } from "./lease.ts";
+import { instancePath, queryString, type InstanceName } from "../cluster/paths.ts";
+import type { Renewable, Renewer } from "./renewer.ts";
+import type { RegisterResponse } from "../types.ts";
+
+export interface ElectionOptions {
+  readonly namespace?: string | undefined;
+  /**
+   * After a crash of the leader the next one takes over within this time. 1,000-86,400,000; default 10,000.
+   * While the cluster is in trouble, it may take twice as long.
+   */
+  readonly ttlMs?: number | undefined;
+  /** Stops waiting. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface ElectionParts {
+  readonly cluster: ClusterClient;
+  readonly renewer: Renewer;
+  readonly host: string;
+  /** Called once, when the leadership is over. */
+  readonly ended: (leadership: Leadership) => void;
+}
+
+/** The leader stops this much before its lease ends, because another process may lead from then on. */
+const safetyShareOfTtl = 0.1;
+const retryBounds = { firstMs: 100, maxMs: 5_000 };
+
+export class Leadership {
+  /** Higher than that of every leader before. */
+  readonly token: number;
+  readonly #parts: ElectionParts;
+  readonly #name: InstanceName;
+  readonly #renewable: Renewable;
+  readonly #lease: Lease;
+  readonly #over = new AbortController();
+
+  /** Not for users: `Registry.elect` makes it. */
+  constructor(
+    parts: ElectionParts,
+    name: InstanceName,
+    { instance, renewAfterMs }: RegisterResponse,
+    sentAt: number,
+  ) {
+    const ttlMs = instance.ttlMs * (1 - safetyShareOfTtl);
+    this.token = instance.incarnation;
+    this.#parts = parts;
+    this.#name = name;
+    this.#lease = new Lease(parts.cluster.clock, () => this.#end("its lease expired"));
+    this.#renewable = {
+      name,
+      incarnation: () => this.token,
+      ttlMs: () => instance.ttlMs,
+      renewed: (renewalSentAt) => this.#lease.granted(renewalSentAt, ttlMs),
+      refused: (code) => this.#end(code),
+    };
+    this.#lease.granted(sentAt, ttlMs);
+    parts.renewer.add(this.#renewable, sentAt, renewAfterMs);
+  }
+
+  /**
+   * Aborted as soon as this process may not be the leader any more. Pass it to everything that only the
+   * leader may do.
+   */
+  get signal(): AbortSignal {
+    return this.#over.signal;
+  }
+
+  /** Lets the next process lead. Never rejects. */
+  async close(): Promise<void> {
+    if (this.signal.aborted) return;
+    this.#end("it was closed");
+    await this.#parts.cluster
+      .call({
+        method: "DELETE",
+        path: instancePath(this.#name),
+        query: queryString({ incarnation: this.token }),
+        idempotencyKey: randomUUID(),
+      })
+      .catch(() => {});
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  #end(why: string): void {
+    if (this.signal.aborted) return;
+    this.#parts.renewer.remove(this.#renewable);
+    this.#lease.dropped();
+    this.#over.abort(new RegistryError("closed", `the leadership of ${this.#name.service} is over: ${why}`));
+    this.#parts.ended(this);
+  }
+}
+
+/**
+ * Resolves when this process is the leader. Rejects when the registry refuses, or with the signal's reason.
+ */
+export async function elect(
+  parts: ElectionParts,
+  election: string,
+  options: ElectionOptions,
+  signal: AbortSignal,
+): Promise<Leadership> {
+  const { cluster, host } = parts;
+  const { namespace = "default", ttlMs = 10_000 } = options;
+  const name = { namespace, service: `${election}:leader`, id: "leader" };
+  for (let failures = 1; ; failures += 1) {
+    try {
+      await untilFree(cluster, name, signal);
+      const response = await cluster.call<RegisterResponse>({
+        method: "PUT",
+        path: instancePath(name),
+        headers: { "if-none-match": "*" },
+        body: { host, port: 0, ttlMs, session: randomUUID() },
+        idempotencyKey: randomUUID(),
+        signal,
+      });
+      return new Leadership(parts, name, response.body, response.firstSentAt);
+    } catch (error) {
+      signal.throwIfAborted();
+      const isTaken = error instanceof RegistryError && error.code === "precondition_failed";
+      if (error instanceof RegistryError && !error.retryable && !isTaken) throw error;
+      if (!isTaken) await sleep(cluster.clock, fullJitter(failures, retryBounds, cluster.random), signal);
+    }
+  }
+}

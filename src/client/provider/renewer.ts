@@ -1,0 +1,174 @@
+/**
+ * Renews all leases of this client in time. Leases that are nearly due share one request.
+ *
+ * It keeps no state of a lease: it passes the response on to the owner, and tries again soon when there was none.
+ */
+
+import { fullJitter } from "../../base/lib/backoff.ts";
+import type { Answer, Call } from "../cluster/cluster-client.ts";
+import type { Cancel, Clock } from "../lib/clock.ts";
+import { RegistryError } from "../errors.ts";
+import { namedNamespace, type InstanceName } from "../cluster/paths.ts";
+import type { RenewalOutcome, RenewalsResponse } from "../types.ts";
+
+/** A lease to be renewed. The renewer asks its owner for the current values, and reports the result to it. */
+export interface Renewable {
+  readonly name: InstanceName;
+  readonly incarnation: () => number;
+  readonly ttlMs: () => number;
+  /** 0 to 1; undefined when unknown. */
+  readonly load?: () => number | undefined;
+  /** @param sentAt When the renewal that was acknowledged was sent. */
+  readonly renewed: (sentAt: number) => void;
+  /** The registry does not keep this lease any more. It is renewed no longer, unless it is added again. */
+  readonly refused: (code: "not_registered" | "superseded") => void;
+}
+
+type Send = (call: Call) => Promise<Answer<RenewalsResponse>>;
+
+/** 10,000 are allowed; half of them stay under the 4 MiB of a request even with the longest names. */
+const renewalsPerRequest = 5_000;
+/** Renewals due within this share of their TTL are sent together with the one that is due now. */
+const companyShareOfTtl = 0.05;
+/**
+ * Each renewal happens at a random moment in the last tenth of its interval, so that clients do not all renew
+ * at once.
+ */
+const jitterShare = 0.1;
+const retryBounds = { firstMs: 200, maxMs: 2_000 };
+
+interface Due {
+  at: number;
+  failures: number;
+}
+
+export class Renewer {
+  readonly #send: Send;
+  readonly #clock: Clock;
+  readonly #random: () => number;
+  /** Leases that wait for their next renewal. Leases whose renewal is in progress are not included. */
+  readonly #waiting = new Map<Renewable, Due>();
+  readonly #travelling = new Set<Renewable>();
+  /** False once a member has refused a renewal: older releases do not know the load. */
+  #reportsLoad = true;
+  /** When the timer goes off; infinite without one. */
+  #wakesAt = Number.POSITIVE_INFINITY;
+  #cancel: Cancel = () => {};
+
+  constructor(parts: { readonly send: Send; readonly clock: Clock; readonly random: () => number }) {
+    this.#send = parts.send;
+    this.#clock = parts.clock;
+    this.#random = parts.random;
+  }
+
+  /** @param sentAt When the grant that is to be renewed was asked for. */
+  add(lease: Renewable, sentAt: number, renewAfterMs: number): void {
+    this.#travelling.delete(lease);
+    this.#wait(lease, { at: sentAt + this.#jittered(renewAfterMs), failures: 0 });
+  }
+
+  remove(lease: Renewable): void {
+    this.#waiting.delete(lease);
+    this.#travelling.delete(lease);
+    // A timer that finds nothing to do is harmless, but it would keep the process alive.
+    if (this.#waiting.size === 0) this.#arm();
+  }
+
+  #jittered(renewAfterMs: number): number {
+    return renewAfterMs * (1 - jitterShare * this.#random());
+  }
+
+  #wait(lease: Renewable, due: Due): void {
+    this.#waiting.set(lease, due);
+    if (due.at < this.#wakesAt) this.#wakeAt(due.at);
+  }
+
+  #arm(): void {
+    let next = Number.POSITIVE_INFINITY;
+    for (const { at } of this.#waiting.values()) next = Math.min(next, at);
+    this.#wakeAt(next);
+  }
+
+  #wakeAt(at: number): void {
+    this.#cancel();
+    this.#wakesAt = at;
+    const pauseMs = Math.max(0, at - this.#clock.now());
+    this.#cancel = Number.isFinite(at) ? this.#clock.after(pauseMs, () => this.#renewDue()) : () => {};
+  }
+
+  #renewDue(): void {
+    const now = this.#clock.now();
+    // Leases of one length go together, because the response's renewAfterMs is one for all that were asked.
+    const byTtl = new Map<number, [Renewable, number][]>();
+    for (const [lease, due] of this.#waiting) {
+      const ttlMs = lease.ttlMs();
+      if (due.at > now + ttlMs * companyShareOfTtl) continue;
+      this.#waiting.delete(lease);
+      this.#travelling.add(lease);
+      const group = byTtl.get(ttlMs) ?? [];
+      group.push([lease, due.failures]);
+      byTtl.set(ttlMs, group);
+    }
+    for (const [ttlMs, group] of byTtl) {
+      for (let i = 0; i < group.length; i += renewalsPerRequest) {
+        void this.#renew(group.slice(i, i + renewalsPerRequest), ttlMs);
+      }
+    }
+    this.#arm();
+  }
+
+  async #renew(group: readonly [Renewable, number][], ttlMs: number): Promise<void> {
+    let response: Answer<RenewalsResponse>;
+    try {
+      response = await this.#send({
+        method: "POST",
+        path: "/v1/renewals",
+        body: {
+          renewals: group.map(([lease]) => ({
+            ...lease.name,
+            namespace: namedNamespace(lease.name.namespace),
+            incarnation: lease.incarnation(),
+            load: this.#reportsLoad ? lease.load?.() : undefined,
+          })),
+        },
+        // A short lease cannot wait as long for a member that hangs.
+        attemptTimeoutMs: Math.min(2_000, Math.max(250, ttlMs / 4)),
+      });
+      // A proxy can respond in place of a member.
+      if (!Array.isArray(response.body.results)) throw new TypeError("this is not the response of a member");
+    } catch (error) {
+      if (error instanceof RegistryError && error.code === "invalid_argument") this.#reportsLoad = false;
+      // No acknowledgement. If this goes on, the lease ends by its owner's clock. We keep trying, even after that.
+      for (const [lease, failures] of group) this.#again(lease, failures + 1);
+      return;
+    }
+    for (const [i, [lease, failures]] of group.entries()) {
+      this.#settle(lease, failures, response, response.body.results[i]);
+    }
+  }
+
+  #settle(
+    lease: Renewable,
+    failures: number,
+    response: Answer<RenewalsResponse>,
+    result: RenewalOutcome | undefined,
+  ): void {
+    // The lease was closed, or registered again, during the renewal, so the response is out of date.
+    if (!this.#travelling.delete(lease)) return;
+    if (result?.ok === true) {
+      this.#wait(lease, { at: response.sentAt + this.#jittered(response.body.renewAfterMs), failures: 0 });
+      lease.renewed(response.sentAt);
+    } else if (result?.code === "not_registered" || result?.code === "superseded") {
+      lease.refused(result.code);
+    } else {
+      this.#travelling.add(lease);
+      this.#again(lease, failures + 1);
+    }
+  }
+
+  #again(lease: Renewable, failures: number): void {
+    if (!this.#travelling.delete(lease)) return;
+    const pauseMs = fullJitter(failures, retryBounds, this.#random);
+    this.#wait(lease, { at: this.#clock.now() + pauseMs, failures });
+  }
+}

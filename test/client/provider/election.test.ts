@@ -1,0 +1,57 @@
+import { expect, test } from "vitest";
+import { Registry } from "../../../src/client/registry.ts";
+import { startClient } from "../../support/client-registry.ts";
+import { HandClock } from "../../support/hand-clock.ts";
+
+async function start() {
+  const clock = new HandClock();
+  const { fake, registry } = await startClient(1, {}, { clock, random: () => 0.5 });
+  const another = new Registry({ servers: fake.urls, deregisterOnExit: false });
+  return { clock, fake, registry, another };
+}
+
+test("one of several leads, and the next one takes over when it leaves, with a higher token", async () => {
+  const { fake, registry, another } = await start();
+  const first = await registry.elect("nightly");
+  expect(fake.get("nightly:leader", "leader")).toMatchObject({ incarnation: first.token });
+  let hasFollowed = false;
+  const second = another.elect("nightly").finally(() => (hasFollowed = true));
+  await expect.poll(() => fake.requests("GET", "/nightly:leader/").length).toBeGreaterThan(2);
+  expect(hasFollowed).toBe(false);
+  await first.close();
+  expect((await second).token).toBeGreaterThan(first.token);
+  expect([first.signal.aborted, (await second).signal.aborted]).toEqual([true, false]);
+  await another.close();
+});
+
+test("a leader that cannot renew stops before its lease ends", async () => {
+  const { clock, fake, registry, another } = await start();
+  const leadership = await registry.elect("nightly", { ttlMs: 10_000 });
+  await fake.stop();
+  await clock.advance(8_999);
+  expect(leadership.signal.aborted).toBe(false);
+  await clock.advance(1);
+  expect(leadership.signal.reason).toMatchObject({
+    message: expect.stringContaining("its lease expired") as string,
+  });
+  await another.close();
+});
+
+test("a leader that the registry does not know any more is none", async () => {
+  const { clock, fake, registry, another } = await start();
+  const leadership = await registry.elect("nightly");
+  fake.expire("nightly:leader", "leader");
+  await expect.poll(() => clock.advance(50).then(() => leadership.signal.aborted)).toBe(true);
+  await another.close();
+});
+
+test("waiting to lead ends with the signal, and with the client", async () => {
+  const { registry, another } = await start();
+  await using _leader = await another.elect("nightly");
+  const reason = new Error("enough");
+  await expect(registry.elect("nightly", { signal: AbortSignal.abort(reason) })).rejects.toBe(reason);
+  const waiting = registry.elect("nightly").catch((error: unknown) => error);
+  await registry.close();
+  expect(await waiting).toMatchObject({ code: "closed" });
+  await another.close();
+});

@@ -1,0 +1,229 @@
+import { EventEmitter } from "node:events";
+import { createServer, request } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { shutdownTimes, type RegistryOptions } from "../../../src/client/options.ts";
+import { Shutdown } from "../../../src/client/provider/shutdown.ts";
+import { startClient } from "../../support/client-registry.ts";
+import { HandClock, settle } from "../../support/hand-clock.ts";
+
+class FakeProcess extends EventEmitter {
+  readonly ended: string[] = [];
+  readonly pid: number;
+
+  constructor(pid = 42) {
+    super();
+    this.pid = pid;
+  }
+
+  kill(pid: number, signal: NodeJS.Signals): void {
+    this.ended.push(`${pid} ${signal}, ${this.listenerCount(signal)} listeners`);
+  }
+
+  exit(code: number): void {
+    this.ended.push(`exit ${code}`);
+  }
+}
+
+function start(source = new FakeProcess()) {
+  const clock = new HandClock();
+  const shutdown = new Shutdown(source, clock);
+  const left: string[] = [];
+  const leave = (): Promise<void> => Promise.resolve(void left.push("left"));
+  shutdown.add(leave);
+  return { clock, source, shutdown, left, leave };
+}
+
+test("on a signal all leave, and then the process ends by the same signal", async () => {
+  const { clock, source, shutdown, left } = start();
+  shutdown.add(async () => void left.push("another"));
+  source.emit("SIGTERM");
+  await settle();
+  expect(left).toEqual(["left", "another"]);
+  // What has nothing left to do ends by itself.
+  expect(source.ended).toEqual([]);
+  await clock.advance(100);
+  expect(source.ended).toEqual(["42 SIGTERM, 0 listeners"]);
+  expect(source.listenerCount("SIGINT")).toBe(0);
+});
+
+test("process 1 of a container, which the kernel spares its own signals, exits by itself", async () => {
+  const { clock, source } = start(new FakeProcess(1));
+  source.emit("SIGTERM");
+  await clock.advance(100);
+  expect(source.ended).toEqual(["exit 143"]);
+});
+
+test.each(["on", "once"] as const)(
+  "an application that listens with %s, before us, decides when the process ends",
+  async (how) => {
+    const source = new FakeProcess();
+    let isHeard = false;
+    source[how]("SIGTERM", () => (isHeard = true));
+    const { clock, left } = start(source);
+    source.emit("SIGTERM");
+    await clock.advance(1_000);
+    expect([left, isHeard, source.ended]).toEqual([["left"], true, []]);
+  },
+);
+
+test("signal-exit, which only wants to be told, does not keep the process alive", async () => {
+  const emitter = { count: 1 };
+  const key = Symbol.for("signal-exit emitter");
+  Object.assign(globalThis, { [key]: emitter });
+  onTestFinished(() => void Reflect.deleteProperty(globalThis, key));
+  const { clock, source } = start();
+  source.on("SIGTERM", () => {});
+  source.emit("SIGTERM");
+  await clock.advance(100);
+  expect(source.ended).toEqual(["42 SIGTERM, 1 listeners"]);
+});
+
+test("a signal that arrives twice is one, and one that comes later ends the process at once", async () => {
+  const { clock, source, shutdown } = start();
+  shutdown.add(() => new Promise(() => {}));
+  source.emit("SIGINT");
+  source.emit("SIGINT");
+  await clock.advance(900);
+  expect(source.ended).toEqual([]);
+  await clock.advance(200);
+  source.emit("SIGINT");
+  expect(source.ended).toEqual(["42 SIGINT, 0 listeners"]);
+});
+
+test("nobody listens to signals while nothing is registered", () => {
+  const { source, shutdown, leave } = start();
+  expect(source.listenerCount("SIGTERM")).toBe(1);
+  shutdown.remove(leave);
+  expect(source.listenerCount("SIGTERM")).toBe(0);
+});
+
+test.each([
+  { deregisterOnExit: undefined, listeners: 1, isListed: false },
+  { deregisterOnExit: false, listeners: 0, isListed: true },
+])("with deregisterOnExit: $deregisterOnExit there is $listeners listener", async (row) => {
+  const signals = new FakeProcess();
+  const { deregisterOnExit } = row;
+  const { fake, registry } = await startClient(1, { deregisterOnExit }, { signals });
+  await registry.register({ service: "echo", id: "e1", port: 80 });
+  expect(signals.listenerCount("SIGTERM")).toBe(row.listeners);
+  signals.emit("SIGTERM");
+  await expect.poll(() => signals.ended.length).toBe(row.listeners);
+  expect(fake.get("echo", "e1") !== undefined).toBe(row.isListed);
+});
+
+test("a registry that does not answer holds up the end for 3 s at most", async () => {
+  const signals = new FakeProcess();
+  const clock = new HandClock();
+  const { fake, registry } = await startClient(1, { deregisterOnExit: true }, { signals, clock });
+  await registry.register({ service: "echo", id: "e1", port: 80 });
+  fake.misbehave = () => "hang";
+  signals.emit("SIGTERM");
+  await clock.advance(2_900);
+  expect(signals.ended).toEqual([]);
+  await clock.advance(200);
+  expect(signals.ended).toEqual(["42 SIGTERM, 0 listeners"]);
+  fake.misbehave = () => undefined;
+});
+
+test("an instance with its server tells its callers first, finishes their requests, and is gone then", async () => {
+  const signals = new FakeProcess();
+  const { fake, registry } = await startClient(1, { deregisterOnExit: true }, { signals });
+  let answer = (): void => {};
+  const server = createServer((_request, response) => {
+    answer = () => void response.end("done");
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  await registry.register({ service: "echo", id: "e1", server });
+  const call = new Promise<string | undefined>((resolve) => {
+    request({ port }, ({ headers }) => resolve(headers.connection)).end();
+  });
+  const late = new Promise<string | undefined>((resolve, reject) => {
+    fake.misbehave = ({ path }) => {
+      // A caller that has not heard yet is served, and told to open its next connection elsewhere.
+      if (path.endsWith("/drain")) {
+        const asked = request({ port }, ({ headers }) => resolve(headers.connection));
+        asked.on("error", reject).end();
+        server.once("request", () => setImmediate(() => answer()));
+      }
+      return undefined;
+    };
+  });
+  await new Promise((resolve) => server.once("request", resolve));
+  const answerFirst = answer;
+  signals.emit("SIGTERM");
+  expect(await late).toBe("close");
+  await expect.poll(() => fake.get("echo", "e1")?.status).toBe("draining");
+  await expect.poll(() => server.listening).toBe(false);
+  expect(signals.ended).toEqual([]);
+  answerFirst();
+  await call;
+  await expect.poll(() => signals.ended).toEqual(["42 SIGTERM, 0 listeners"]);
+  expect(fake.get("echo", "e1")).toBeUndefined();
+});
+
+/** An instance with its server, whose registry reports a Eureka consumer until `consumer.hasRead` is set. */
+async function polledInstance(options: RegistryOptions) {
+  const signals = new FakeProcess();
+  const { fake, registry } = await startClient(1, { deregisterOnExit: true, ...options }, { signals });
+  const server = createServer((_request, response) => response.end("ok"));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  await registry.register({ service: "echo", id: "e1", server });
+  const consumer = { hasRead: false, asked: 0 };
+  const behind = {
+    remainingMs: 30_000,
+    awaited: 1,
+    consumers: [{ protocol: "eureka", address: "10.0.0.9" }],
+  };
+  fake.misbehave = ({ method, path }) => {
+    if (!path.endsWith("/drain")) return undefined;
+    consumer.asked += 1;
+    const polling = consumer.hasRead ? { remainingMs: 0, awaited: 0, consumers: [] } : behind;
+    return { status: 200, body: method === "GET" ? polling : { revision: 2, propagated: true, polling } };
+  };
+  return { signals, registry, server, consumer };
+}
+
+test("an instance takes calls until a consumer that polls has read its drain", async () => {
+  const { signals, server, consumer } = await polledInstance({ drainMs: 600_000 });
+  signals.emit("SIGTERM");
+  await expect.poll(() => consumer.asked).toBeGreaterThan(2);
+  expect(server.listening).toBe(true);
+  consumer.hasRead = true;
+  await expect.poll(() => signals.ended).toHaveLength(1);
+});
+
+test("an instance stops within shutdownMs, and names the consumer that has not read its drain", async () => {
+  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  const { signals } = await polledInstance({ shutdownMs: 100 });
+  signals.emit("SIGTERM");
+  await expect.poll(() => signals.ended).toHaveLength(1);
+  expect(warned.mock.calls).toEqual([
+    [expect.stringContaining("eureka at 10.0.0.9"), { code: "ROLLCALL_CONSUMERS_BEHIND" }],
+  ]);
+});
+
+test("an application that closes the registry ends the wait for consumers, and gets no warning", async () => {
+  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  const { signals, registry, consumer } = await polledInstance({ drainMs: 600_000 });
+  signals.emit("SIGTERM");
+  await expect.poll(() => consumer.asked).toBeGreaterThan(1);
+  await registry.close();
+  await expect.poll(() => signals.ended).toHaveLength(1);
+  expect(warned.mock.calls).toEqual([]);
+});
+
+test.for([
+  [{}, { drainMs: 5_000, shutdownMs: 25_000 }],
+  [{ shutdownMs: 8_000 }, { drainMs: 1_600, shutdownMs: 8_000 }],
+  [{ drainMs: 35_000 }, { drainMs: 35_000, shutdownMs: 55_000 }],
+  [
+    { drainMs: 35_000, shutdownMs: 8_000 },
+    { drainMs: 8_000, shutdownMs: 8_000 },
+  ],
+] as const)("with the options %j, a process stops within %j", ([options, times]) => {
+  expect(shutdownTimes(options)).toEqual(times);
+});
