@@ -52,7 +52,12 @@ export class MemoryRegistry implements Transport {
   constructor(addresses: Addresses = {}) {
     for (const [service, urls] of Object.entries(addresses)) {
       for (const url of [urls].flat()) {
-        const { hostname, port, protocol, host } = new URL(url);
+        const { hostname, port, protocol, host, pathname } = new URL(url);
+        if (pathname !== "/")
+          process.emitWarning(
+            `The address of ${service} has the path ${pathname}, which is ignored. Put it in front of the path of each call`,
+            { code: "ROLLCALL_PATH_IGNORED" },
+          );
         const scheme = protocol.slice(0, -1);
         const declaration = { host: hostname, port: Number(port) || (scheme === "https" ? 443 : 80), scheme };
         this.put(service, host.replaceAll(/[^A-Za-z0-9._:-]/g, ""), declaration);

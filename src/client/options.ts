@@ -134,6 +134,7 @@ const optionsOf: { readonly [Call in keyof OptionsOf]: Readonly<Record<keyof Opt
     timeoutMs: true,
     attemptTimeoutMs: true,
     hedgeAfterMs: true,
+    idempotent: true,
   },
   elect: { namespace: true, ttlMs: true, signal: true },
 };

@@ -130,14 +130,14 @@ const policies: readonly Policy[] = [
 ];
 const policy: PolicyFunction = (candidates: readonly Candidate[], { key }: PickRequest) =>
   candidates.find(({ instance, url }) => instance.id === key || url !== "");
-const defaults: Required<CallDefaults> = {
+const defaults: Required<Omit<CallDefaults, "idempotent">> = {
   onFailure: "failtry",
   attempts: 2,
   timeoutMs: 60_000,
   attemptTimeoutMs: 60_000,
   hedgeAfterMs: 60_000,
 };
-const serviceOptions: Required<ServiceOptions> = {
+const serviceOptions: Required<Omit<ServiceOptions, "idempotent">> = {
   ...filter,
   ...defaults,
   namespace: "default",

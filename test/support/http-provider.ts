@@ -3,7 +3,7 @@
  * told.
  */
 
-import { createServer, type Server } from "node:http";
+import { createServer, type IncomingHttpHeaders, type Server } from "node:http";
 import { onTestFinished } from "vitest";
 import { freePortRun } from "./free-ports.ts";
 
@@ -15,17 +15,20 @@ export interface Provider {
   readonly stop: () => Promise<void>;
 }
 
+type Wish = number | "break" | "hang" | { readonly status: number; readonly headers: Record<string, string> };
+
 export async function startProvider(
   name: string,
-  answer: (method: string, path: string) => number | "break" | "hang" = () => 200,
+  answer: (method: string, path: string, headers: IncomingHttpHeaders) => Wish = () => 200,
 ): Promise<Provider> {
   const seen: string[] = [];
   const server = createServer((request, response) => {
     const { method = "", url = "" } = request;
     seen.push(`${method} ${url}`);
-    const wish = answer(method, url);
+    const wish = answer(method, url, request.headers);
     if (wish === "hang") return;
     if (wish === "break") response.destroy();
+    else if (typeof wish === "object") response.writeHead(wish.status, wish.headers).end(name);
     else response.writeHead(wish).end(name);
   });
   // Tests call a provider after it has stopped, so no other server may get its port.

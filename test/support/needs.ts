@@ -34,6 +34,11 @@ export function needsAddressIn({ skip }: TestContext, variable: string): string 
   return process.env[variable] || skip(`${variable} does not name a server`);
 }
 
+/** `what`: the behaviour of Linux that the test relies on. */
+export function needsLinux({ skip }: TestContext, what: string): void {
+  if (process.platform !== "linux") skip(`only Linux ${what}`);
+}
+
 /** Power failures are simulated by a C library that Linux loads into the process. */
 export function needsPowerShim(context: TestContext): void {
   if (process.platform !== "linux") context.skip("power failures are simulated only on Linux");

@@ -134,6 +134,14 @@ export class Balancer {
     return this.#choose(this.#random() < part.nearShare ? part.near : part.far, request, now);
   }
 
+  /** Whether a target that is not among these is in good health. */
+  hasOther(tried: ReadonlySet<Target>): boolean {
+    const now = this.#clock.now();
+    for (const target of this.#targets.values())
+      if (!tried.has(target) && target.instance.weight > 0 && !target.isEjected(now)) return true;
+    return false;
+  }
+
   /** Returns for how long this ejects the target, milliseconds; 0 if it does not. */
   finished(target: Target, outcome: RequestOutcome, tookMs: number): number {
     const now = this.#clock.now();

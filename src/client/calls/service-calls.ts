@@ -3,7 +3,15 @@
  * may be repeated.
  */
 
-import { errorOf, isGood, RunningAttempt, type Callee, type Result, type ServiceRequest } from "./attempt.ts";
+import {
+  errorOf,
+  isGood,
+  outcomeOfCall,
+  RunningAttempt,
+  type Callee,
+  type Result,
+  type ServiceRequest,
+} from "./attempt.ts";
 import { fullJitter } from "../../base/lib/backoff.ts";
 import { endsWithin, sleep } from "../lib/clock.ts";
 import type { RegistryError } from "../errors.ts";
@@ -30,16 +38,16 @@ export interface CallDefaults {
    * requests that may be repeated. The 95th percentile of the response time is a good value. Default: never.
    */
   readonly hedgeAfterMs: number;
-}
-
-export interface ServiceRequestInit extends Omit<RequestInit, "signal">, PickRequest, Partial<CallDefaults> {
-  /** Ends the call with all its attempts. */
-  readonly signal?: AbortSignal | null | undefined;
   /**
    * Whether the request may be sent twice. Default: true for GET, HEAD, OPTIONS, PUT and DELETE. Anything
    * else is repeated only if no connection was made. A body that is a stream is never sent twice.
    */
   readonly idempotent?: boolean;
+}
+
+export interface ServiceRequestInit extends Omit<RequestInit, "signal">, PickRequest, Partial<CallDefaults> {
+  /** Ends the call with all its attempts. */
+  readonly signal?: AbortSignal | null | undefined;
 }
 
 export type BroadcastResult =
@@ -56,6 +64,8 @@ export interface CalledService extends Callee {
 
 const idempotentMethods = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE"]);
 const retryBounds = { firstMs: 50, maxMs: 1_000 };
+/** A machine without power refuses no connection, it is silent. TCP repeats a lost first packet after 1 s. */
+const connectWithinMs = 1_500;
 
 /** A call with all its options decided. */
 interface Plan extends CallDefaults {
@@ -64,6 +74,12 @@ interface Plan extends CallDefaults {
   readonly isRepeatable: boolean;
   /** By the service's clock. */
   readonly deadline: number;
+}
+
+/** What a call has done so far. */
+interface Progress {
+  readonly tried: Set<Target>;
+  readonly started: RunningAttempt[];
 }
 
 /**
@@ -79,22 +95,27 @@ export async function callOne(
 ): Promise<Response> {
   const { clock, budget, random } = service;
   const plan = planOf(service, path, init);
+  const started: RunningAttempt[] = [];
+  /** An earlier attempt may have taken effect, whatever became of the last one. */
+  const ofWholeCall = (error: RegistryError): RegistryError =>
+    started.some(({ sent }) => sent) ? error.withOutcome(outcomeOfCall(plan.request.method, true)) : error;
   const tried = new Set<Target>();
   budget.noteCall();
   for (let attempts = 1; ; attempts += 1) {
     const target = nextTarget(service, plan, tried);
+    if (target === undefined) throw ofWholeCall(service.nobody());
     const isNewRound = tried.has(target);
     tried.add(target);
-    const result = await ask(service, plan, target, tried, attempts);
+    const result = await ask(service, plan, target, { tried, started }, attempts);
     if (result.response !== null && isGood(result)) return result.response;
     const isOver = attempts >= plan.attempts || clock.now() >= plan.deadline || !mayRepeat(plan, result);
     // A request that was never sent has caused no load.
     if (isOver || (result.sent && !budget.take())) {
       if (result.response !== null) return result.response;
-      throw errorOf(service.name, plan.request, result);
+      throw ofWholeCall(errorOf(service.name, plan.request, result));
     }
-    // A body that nobody reads holds its connection.
-    await result.response?.body?.cancel();
+    // A body that nobody reads holds its connection. If that has broken meanwhile, cancelling rejects.
+    await result.response?.body?.cancel().catch(() => {});
     if (isNewRound) {
       const pauseMs = Math.min(fullJitter(attempts, retryBounds, random), plan.deadline - clock.now());
       await sleep(clock, pauseMs, init.signal ?? undefined);
@@ -111,7 +132,7 @@ export async function callAll(
   const plan = planOf(service, path, { ...init, onFailure: "failfast" });
   const results = service.balancer.targets.map(async (target): Promise<BroadcastResult> => {
     const { instance } = target;
-    const result = await ask(service, plan, target, new Set(), 1);
+    const result = await ask(service, plan, target, { tried: new Set(), started: [] }, 1);
     if (result.response !== null) return { instance, response: result.response, error: null };
     return { instance, response: null, error: errorOf(service.name, plan.request, result) };
   });
@@ -129,8 +150,8 @@ function planOf({ name, clock, defaults }: CalledService, path: string, given: S
     onFailure: onFailure ?? defaults.onFailure ?? "failover",
     timeoutMs: timeoutMs ?? defaults.timeoutMs ?? 10_000,
   };
-  const isRepeatable =
-    decided.onFailure !== "failfast" && !hasStream && (idempotent ?? idempotentMethods.has(method));
+  const isIdempotent = idempotent ?? defaults.idempotent ?? idempotentMethods.has(method);
+  const isRepeatable = decided.onFailure !== "failfast" && !hasStream && isIdempotent;
   return {
     ...decided,
     request: { method, path, init: { ...init, signal: init.signal ?? null }, hasStream },
@@ -149,12 +170,10 @@ function planOf({ name, clock, defaults }: CalledService, path: string, given: S
  * Prefers targets that were not tried yet. If all were tried, it takes any: the list may be short, and the failure
  * may be over.
  */
-function nextTarget({ balancer, nobody }: CalledService, plan: Plan, tried: ReadonlySet<Target>): Target {
+function nextTarget({ balancer }: CalledService, plan: Plan, tried: ReadonlySet<Target>): Target | undefined {
   const [first] = tried;
   if (plan.onFailure === "failtry" && first !== undefined) return first;
-  const target = balancer.pick(plan.pick, tried) ?? balancer.pick(plan.pick);
-  if (target === undefined) throw nobody();
-  return target;
+  return balancer.pick(plan.pick, tried) ?? balancer.pick(plan.pick);
 }
 
 function mayRepeat({ isRepeatable, request }: Plan, { response, sent }: Result): boolean {
@@ -166,13 +185,25 @@ async function ask(
   service: CalledService,
   plan: Plan,
   target: Target,
-  tried: Set<Target>,
+  { tried, started }: Progress,
   number: number,
 ): Promise<Result> {
   const { clock, balancer, budget } = service;
   const start = (at: Target): RunningAttempt => {
-    const timeoutMs = Math.max(0, Math.min(plan.attemptTimeoutMs, plan.deadline - clock.now()));
-    return new RunningAttempt(service, at, plan.request, timeoutMs, number);
+    const leftMs = Math.max(0, plan.deadline - clock.now());
+    // Without another instance to try, giving up early would only turn a slow connection into a failure.
+    const mayGoOn =
+      plan.onFailure === "failover" &&
+      !plan.request.hasStream &&
+      number < plan.attempts &&
+      balancer.hasOther(tried);
+    const timeouts = {
+      responseMs: Math.min(plan.attemptTimeoutMs, leftMs),
+      connectMs: mayGoOn ? Math.min(connectWithinMs, leftMs / 2) : Infinity,
+    };
+    const attempt = new RunningAttempt(service, at, plan.request, timeouts, number);
+    started.push(attempt);
+    return attempt;
   };
   plan.request.init.signal?.throwIfAborted();
   const first = start(target);

@@ -12,7 +12,7 @@ import type { Instance } from "../types.ts";
 
 /**
  * `failed`: it responded with an error. `unanswered`: there was no response. `cancelled`: the response was no longer
- * needed.
+ * needed, or the request failed through the caller's fault.
  */
 export type RequestOutcome = "answered" | "failed" | "unanswered" | "cancelled";
 

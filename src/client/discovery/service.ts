@@ -6,7 +6,7 @@
 import { EventEmitter } from "node:events";
 import { counted } from "../../base/lib/in-words.ts";
 import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
-import type { Attempt } from "../calls/attempt.ts";
+import { outcomeOfReported, type Attempt } from "../calls/attempt.ts";
 import { Balancer } from "../calls/balancer.ts";
 import type { Cancel, Clock } from "../lib/clock.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
@@ -24,6 +24,7 @@ import {
   type CalledService,
   type ServiceRequestInit,
 } from "../calls/service-calls.ts";
+import { eitherSignal } from "../lib/signals.ts";
 import { soon } from "../lib/timers.ts";
 import type { Instance, InstanceFilter } from "../types.ts";
 
@@ -52,7 +53,10 @@ export interface ServiceState {
   readonly lastError: unknown;
 }
 
-/** An instance picked for one request. Call `done` once, with the error if there was one. */
+/**
+ * An instance picked for one request. Call `done` once, with the error if there was one.
+ * An error that has a `response` counts by its status.
+ */
 export interface Picked {
   readonly instance: Instance;
   /** Such as `http://10.0.0.7:8080`, without a slash at the end. */
@@ -205,8 +209,7 @@ export class Service extends EventEmitter<ServiceEvents> {
       done: (error?: unknown) => {
         if (isDone) return;
         isDone = true;
-        const outcome = error === undefined || error === null ? "answered" : "unanswered";
-        const forMs = this.#balancer.finished(target, outcome, clock.now() - pickedAt);
+        const forMs = this.#balancer.finished(target, outcomeOfReported(error), clock.now() - pickedAt);
         if (forMs > 0) this.emit("ejected", { instance, forMs });
       },
     };
@@ -303,7 +306,7 @@ export class Service extends EventEmitter<ServiceEvents> {
    * Waits for a condition that only a change of the list can make true. Resolves with false at the timeout.
    */
   #until(isMet: () => boolean, timeoutMs: number, signal: AbortSignal | undefined): Promise<boolean> {
-    const stop = AbortSignal.any([this.#closed.signal, ...(signal === undefined ? [] : [signal])]);
+    const stop = eitherSignal(this.#closed.signal, signal);
     return new Promise((resolve, reject) => {
       let cancel: Cancel = () => {};
       const finish = (settle: () => void): void => {

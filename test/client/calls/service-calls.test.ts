@@ -1,17 +1,25 @@
 // Calls to instances: what is repeated, where, for how long, and what the caller is told.
 
-import { expect, test } from "vitest";
+import { Readable } from "node:stream";
+import { expect, test, vi } from "vitest";
+import { Registry, type RegistryOptions } from "../../../src/client/registry.ts";
 import type { Attempt } from "../../../src/client/calls/attempt.ts";
 import type { ServiceRequestInit } from "../../../src/client/calls/service-calls.ts";
 import type { Service, ServiceOptions } from "../../../src/client/discovery/service.ts";
 import { startClient } from "../../support/client-registry.ts";
+import { freePortRun } from "../../support/free-ports.ts";
+import { startSilentMachine } from "../../support/silent-machine.ts";
 import { HandClock } from "../../support/hand-clock.ts";
 import { startProvider, type Provider } from "../../support/http-provider.ts";
 
 /** The service `echo` with these instances, asked in turn. */
-async function start(providers: Record<string, Provider>, options: ServiceOptions = {}) {
+async function start(
+  providers: Record<string, Pick<Provider, "port">>,
+  options: ServiceOptions = {},
+  ofRegistry: RegistryOptions = {},
+) {
   const clock = new HandClock();
-  const { fake, registry } = await startClient(1, {}, { clock });
+  const { fake, registry } = await startClient(1, ofRegistry, { clock });
   for (const [id, { port }] of Object.entries(providers)) fake.put("echo", id, { port });
   const echo = registry.service("echo", { policy: "roundRobin", ...options });
   await echo.ready({ min: Object.keys(providers).length });
@@ -121,7 +129,188 @@ test("a caller's own mistake is thrown as it is, and not held against an instanc
   );
   await expect(echo.fetch("/", { body: "x" })).rejects.toThrow(TypeError);
   await expect(echo.fetch("/", { headers: { a: "b\nc" } })).rejects.toThrow(TypeError);
+  for (const headers of [{ "transfer-encoding": "chunked" }, { expect: "100-continue" }, { upgrade: "h2c" }])
+    await expect(echo.fetch("/", { ...post, headers })).rejects.toThrow(TypeError);
+  const locked = new ReadableStream();
+  locked.getReader();
+  await expect(echo.fetch("/", { method: "POST", body: locked, duplex: "half" })).rejects.toThrow(TypeError);
   expect([echo.ejected, a.seen]).toEqual([[], []]);
+});
+
+test("a call that has no time left ejects no instance", async () => {
+  const { echo, settled } = await start({ a: await startProvider("a", () => "hang") });
+  await expect(settled(echo.fetch("/", { timeoutMs: 0 }))).rejects.toMatchObject({ code: "timeout" });
+  expect(echo.ejected).toEqual([]);
+});
+
+test.each([
+  { breaks: "the caller's stream", answer: "hang", ejected: 0 },
+  { breaks: "the instance", answer: "break", ejected: 1 },
+] as const)("an upload that $breaks breaks off ejects $ejected instances", async ({ answer, ejected }) => {
+  const body = new Readable({ read: () => {} });
+  body.push("x");
+  const a = await startProvider("a", () => {
+    // The error of a request whose client has gone.
+    if (answer === "hang") body.destroy(Object.assign(new Error("aborted"), { code: "ECONNRESET" }));
+    return answer;
+  });
+  const { echo } = await start({ a });
+  const call = echo.fetch("/", { method: "POST", body, duplex: "half" });
+  await expect(call).rejects.toMatchObject({ outcome: "unknown" });
+  expect([echo.ejected.length, a.seen.length]).toEqual([ejected, 1]);
+});
+
+test.each([
+  { what: "a 404 of axios", error: { response: { status: 404 } }, ejectedAfter: null },
+  { what: "a 500 of got", error: { response: { statusCode: 500 } }, ejectedAfter: null },
+  { what: "a 503", error: { response: { status: 503 } }, ejectedAfter: 4 },
+  { what: "a body that broke off", error: { response: { statusCode: 200 } }, ejectedAfter: 1 },
+  { what: "a refused connection", error: { code: "ECONNREFUSED" }, ejectedAfter: 1 },
+])("done() judges $what as fetch would", async ({ error, ejectedAfter }) => {
+  const { echo } = await start({ a: { port: 1 } });
+  const calls = [1, 2, 3, 4, 5].find(() => {
+    echo.pick().done(Object.assign(new Error("failed"), error));
+    return echo.ejected.length > 0;
+  });
+  expect(calls ?? null).toBe(ejectedAfter);
+});
+
+test("idempotent can be set for all calls of a service, and a call overrides it", async () => {
+  const one = await startProvider("one", () => 503);
+  const { echo, settled } = await start({ one }, { idempotent: true });
+  await settled(echo.fetch("/all", post));
+  await settled(echo.fetch("/own", { ...post, idempotent: false }));
+  expect(one.seen).toEqual([...Array<string>(4).fill("POST /all"), "POST /own"]);
+});
+
+test("the path of a fixed address gets a warning, and a slash does not", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  await new Registry({ addresses: { a: ["http://h:1", "http://h:2/"], b: "http://h/v2" } }).close();
+  expect(warn.mock.calls).toEqual([
+    [expect.stringContaining("b has the path /v2"), { code: "ROLLCALL_PATH_IGNORED" }],
+  ]);
+});
+
+test("a write is not called unapplied when only its last attempt reached nobody", async () => {
+  const one: Provider = await startProvider("one", () => {
+    void one.stop();
+    return "hang";
+  });
+  const { echo, settled } = await start({ one });
+  const put = () => settled(echo.fetch("/", { method: "PUT" }));
+  await expect(put()).rejects.toMatchObject({
+    cause: { cause: { code: "ECONNREFUSED" } },
+    outcome: "unknown",
+  });
+  await expect(put()).rejects.toMatchObject({ outcome: "not_applied" });
+});
+
+test("a write whose last instance leaves the list meanwhile may have been applied", async () => {
+  const one = await startProvider("one", () => "hang");
+  const { fake, echo, settled } = await start({ one });
+  const call = echo.fetch("/", { method: "PUT" });
+  await expect.poll(() => one.seen.length).toBe(1);
+  fake.expire("echo", "one");
+  await expect.poll(() => echo.instances).toEqual([]);
+  await expect(settled(call)).rejects.toMatchObject({ code: "no_instances", outcome: "unknown" });
+});
+
+const redirect = (location: string, status = 303) => ({ status, headers: { location, connection: "close" } });
+
+/** Applications wrap `fetch`, and some wait for a token first. */
+const fetches: readonly { readonly name: string; readonly fetch?: typeof fetch }[] = [
+  { name: "Node's fetch" },
+  { name: "a fetch that adds a header", fetch: (url, init) => fetch(url, { ...init, headers: { a: "b" } }) },
+  { name: "a fetch that waits first", fetch: (url, init) => Promise.resolve().then(() => fetch(url, init)) },
+];
+
+test.each(fetches)("with $name, a POST is sent once if its redirect fails", async ({ fetch }) => {
+  const closed = `http://127.0.0.1:${await freePortRun([0])}/`;
+  for (const answer of [redirect(closed), redirect(closed, 307), redirect("http://[")]) {
+    const [a, b] = [await startProvider("a", () => answer), await startProvider("b", () => answer)];
+    const { echo, settled } = await start({ a, b }, {}, { fetch });
+    await expect(settled(echo.fetch("/", post))).rejects.toMatchObject({ outcome: "unknown" });
+    expect([...a.seen, ...b.seen]).toEqual(["POST /"]);
+  }
+});
+
+test.each(fetches)(
+  "with $name, a POST is sent once if it redirects to an instance that stops",
+  async ({ fetch }) => {
+    const last: Provider = await startProvider("last", () => {
+      queueMicrotask(() => void last.stop());
+      return redirect("/receipt");
+    });
+    const { echo, attempts, settled } = await start({ last }, {}, { fetch });
+    await expect(settled(echo.fetch("/", post))).rejects.toMatchObject({
+      cause: { cause: { code: "ECONNREFUSED" } },
+      outcome: "unknown",
+    });
+    expect(attempts).toHaveLength(1);
+  },
+);
+
+test.each(fetches)("with $name, a POST goes on when its connection is refused", async ({ fetch }) => {
+  const b = await startProvider("b");
+  const { echo } = await start({ a: { port: await freePortRun([0]) }, b }, {}, { fetch });
+  expect([await textFrom(echo, post), await textFrom(echo, post)]).toEqual(["b", "b"]);
+});
+
+test("a POST is not repeated when its open connection becomes unreachable", async () => {
+  const cause = Object.assign(new Error("read EHOSTUNREACH"), { code: "EHOSTUNREACH", syscall: "read" });
+  const fetch = () => Promise.reject(new TypeError("fetch failed", { cause }));
+  const { echo, attempts } = await start({ a: { port: 1 }, b: { port: 2 } }, {}, { fetch });
+  await expect(echo.fetch("/", post)).rejects.toMatchObject({ outcome: "unknown" });
+  expect(attempts).toHaveLength(1);
+});
+
+test("redirects are those of fetch, which drops credentials at another origin", async () => {
+  const credentials: unknown[] = [];
+  const other = await startProvider("other", (_method, _path, { authorization, cookie }) => {
+    credentials.push(authorization, cookie);
+    return 200;
+  });
+  const url = `http://127.0.0.1:${other.port}/receipt`;
+  const { echo } = await start({ a: await startProvider("a", () => redirect(url)) });
+  const response = await echo.fetch("/", { ...post, headers: { authorization: "Bearer x", cookie: "a=b" } });
+  expect(response).toMatchObject({ status: 200, redirected: true, url });
+  expect([other.seen, credentials]).toEqual([["GET /receipt"], [undefined, undefined]]);
+  expect((await echo.fetch("/", { redirect: "manual" })).status).toBe(303);
+  for (let i = 0; i < 5; i += 1)
+    await expect(echo.fetch("/", { ...post, redirect: "error" })).rejects.toThrow("unexpected redirect");
+  expect(echo.ejected).toEqual([]);
+});
+
+test("a POST waits only briefly for a silent machine, which never gets it", async (context) => {
+  const [a, b] = [await startSilentMachine(context), await startProvider("b")];
+  const { echo, attempts, settled } = await start({ a, b });
+  for (let i = 0; i < 2; i += 1) expect(await settled(textFrom(echo, post))).toBe("b");
+  expect(attempts.filter(({ instance }) => instance.id === "a")).toMatchObject([
+    { tookMs: 1_500, error: { code: "timeout", outcome: "not_applied" } },
+  ]);
+  expect(echo.ejected.map(({ id }) => id)).toEqual(["a"]);
+  expect(await a.wake()).toBe("");
+});
+
+test("a slow connection is awaited when there is no other instance", async (context) => {
+  const { echo, attempts, settled } = await start({ a: await startSilentMachine(context) });
+  await expect(settled(echo.fetch("/", post))).rejects.toMatchObject({ outcome: "not_applied" });
+  expect(attempts).toMatchObject([{ tookMs: 10_000 }]);
+});
+
+test.each(fetches)("with $name, a slow response is not taken for a slow connection", async ({ fetch }) => {
+  const [a, b] = [await startProvider("a", () => "hang"), await startProvider("b", () => "hang")];
+  const { echo, attempts, settled } = await start({ a, b }, {}, { fetch });
+  await expect(settled(echo.fetch("/", post))).rejects.toMatchObject({ outcome: "unknown" });
+  expect(attempts).toMatchObject([{ tookMs: 10_000 }]);
+});
+
+test("a POST is sent once if it redirects to a silent machine", async (context) => {
+  const answer = redirect(`http://127.0.0.1:${(await startSilentMachine(context)).port}/`);
+  const [a, b] = [await startProvider("a", () => answer), await startProvider("b", () => answer)];
+  const { echo, settled } = await start({ a, b });
+  await expect(settled(echo.fetch("/", post))).rejects.toMatchObject({ outcome: "unknown" });
+  expect([[...a.seen, ...b.seen], echo.ejected]).toEqual([["POST /"], []]);
 });
 
 test("an aborted call is not repeated, and not held against the instance", async () => {
