@@ -3,6 +3,7 @@
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { ConfigError } from "../base/config/start-error.ts";
 import { readPem } from "../base/config/text-file.ts";
+import { serverUrls } from "../base/lib/server-urls.ts";
 import { duration } from "./arguments.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { outputFormats, type OutputFormat } from "./output.ts";
@@ -24,7 +25,7 @@ export function addGlobalOptions(program: Command): void {
     .addOption(
       new Option("-s, --server <urls>", "members' URLs, separated by commas")
         .env("ROLLCALL_SERVER")
-        .argParser(serverUrls)
+        .argParser(servers)
         .default(usualServers, "ports 7401 to 7403 of this machine"),
     )
     .addOption(
@@ -68,9 +69,10 @@ export function trustCa(file: string): void {
   }
 }
 
-function serverUrls(text: string): readonly string[] {
-  const urls = text.split(",").map((one) => (one.includes("://") ? one.trim() : `http://${one.trim()}`));
-  const wrong = urls.find((url) => !/^https?:/.test(url) || !URL.canParse(url));
-  if (wrong !== undefined) throw new InvalidArgumentError(`${wrong} is not a URL such as http://HOST:7401.`);
-  return [...new Set(urls)];
+function servers(text: string): readonly string[] {
+  try {
+    return serverUrls(text);
+  } catch (error) {
+    throw new InvalidArgumentError((error as Error).message);
+  }
 }

@@ -6,6 +6,7 @@
 
 import { randomUUID } from "node:crypto";
 import { EventEmitter } from "node:events";
+import { serverUrls } from "../base/lib/server-urls.ts";
 import type { Attempt } from "./calls/attempt.ts";
 import { backgroundClock, clock as systemClock, type Clock } from "./lib/clock.ts";
 import { ClusterClient, type Answer, type Call } from "./cluster/cluster-client.ts";
@@ -136,7 +137,8 @@ export class Registry extends EventEmitter<RegistryEvents> {
     this.#session = environment.session ?? processSession;
     const random = environment.random ?? Math.random;
     const memory = options.addresses === undefined ? undefined : new MemoryRegistry(options.addresses);
-    this.#servers = memory === undefined ? serversIn(options) : ["http://127.0.0.1"];
+    const { servers = process.env["ROLLCALL_SERVER"] ?? [] } = options;
+    this.#servers = memory === undefined ? serverUrls(servers) : ["http://127.0.0.1"];
     const members = new Members(this.#servers, this.#clock, random);
     const clusterFor = (keepsProcessAlive: boolean): ClusterClient => {
       const {
@@ -378,11 +380,6 @@ export class Registry extends EventEmitter<RegistryEvents> {
   #mustBeOpen(): void {
     if (this.#closed.signal.aborted) throw this.#closed.signal.reason;
   }
-}
-
-function serversIn({ servers = process.env["ROLLCALL_SERVER"] ?? [] }: RegistryOptions): readonly string[] {
-  const urls = typeof servers === "string" ? servers.split(",") : servers;
-  return urls.map((url) => url.trim()).filter((url) => url !== "");
 }
 
 /** For programs without types: a missing name would become the service "undefined". */

@@ -49,13 +49,6 @@ test("clients with the same list begin at different members", () => {
   expect([begin(0.1), begin(0.9)]).toEqual(["http://a", "http://b"]);
 });
 
-test.each([{ servers: [] }, { servers: ["n1:7401"] }, { servers: ["http://"] }])(
-  "servers $servers are refused in one sentence",
-  ({ servers }) => {
-    expect(() => new Members(servers, new HandClock(), first)).toThrow(/^servers/);
-  },
-);
-
 test("the budget lets a burst of retries pass, then no more than calls and time have earned", async () => {
   const clock = new HandClock();
   const budget = new RetryBudget(clock, { perCall: 0.5, perSecond: 1, max: 3 });

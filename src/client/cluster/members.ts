@@ -26,11 +26,7 @@ export class Members {
   /** @param urls `http://HOST:PORT` or `https://...`; a path is kept as a prefix. At least one. */
   constructor(urls: readonly string[], clock: Clock, random: () => number) {
     const [first, ...others] = [...new Set(urls.map(withoutSlash))].map((url) => newMember(url));
-    if (first === undefined) {
-      throw new TypeError(
-        "servers is empty: give at least one member's URL, such as http://127.0.0.1:7401 (all of them is better)",
-      );
-    }
+    if (first === undefined) throw new TypeError("there must be at least one member");
     this.#members = [first, ...others];
     this.#clock = clock;
     this.#random = random;
@@ -80,9 +76,6 @@ function soonest(members: readonly Member[]): Member | undefined {
 }
 
 function newMember(url: string): Member {
-  if (!/^https?:\/\/[^/]/.test(url) || !URL.canParse(url)) {
-    throw new TypeError(`servers: "${url}" is not a URL such as http://127.0.0.1:7401`);
-  }
   return { url, failures: 0, restsUntil: Number.NEGATIVE_INFINITY };
 }
 
