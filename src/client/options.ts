@@ -8,6 +8,7 @@ import { RegistryError } from "./errors.ts";
 import type { ListeningServer } from "./provider/listening-server.ts";
 import type { Addresses } from "./memory-registry.ts";
 import type { HealthCheck } from "./provider/registration.ts";
+import type { ShutDownOptions } from "./provider/stopping.ts";
 import type { ServiceOptions } from "./discovery/service.ts";
 import type { TlsOptions, Token } from "./cluster/transport.ts";
 import type { CheckDeclaration, DeclarationChange } from "./types.ts";
@@ -47,7 +48,7 @@ export interface RegistryOptions {
    */
   readonly drainMs?: number | undefined;
   /**
-   * How long open requests may still take once the process is asked to stop, milliseconds. It includes `drainMs`.
+   * The deadline of a stop, milliseconds. It includes `drainMs`, the open requests and the deregistration.
    * Default: 20,000 more than `drainMs`, which is 25,000.
    */
   readonly shutdownMs?: number | undefined;
@@ -80,6 +81,7 @@ interface OptionsOf {
   readonly register: Declaration;
   readonly service: ServiceOptions;
   readonly elect: ElectionOptions;
+  readonly shutDown: ShutDownOptions;
 }
 
 /** TypeScript reports an option that is missing here. */
@@ -137,15 +139,8 @@ const optionsOf: { readonly [Call in keyof OptionsOf]: Readonly<Record<keyof Opt
     idempotent: true,
   },
   elect: { namespace: true, ttlMs: true, signal: true },
+  shutDown: { drainMs: true, shutdownMs: true, stop: true, signal: true },
 };
-
-export function shutdownTimes({ drainMs, shutdownMs }: RegistryOptions): {
-  drainMs: number;
-  shutdownMs: number;
-} {
-  shutdownMs ??= (drainMs ?? 5_000) + 20_000;
-  return { drainMs: Math.min(drainMs ?? shutdownMs / 5, shutdownMs), shutdownMs };
-}
 
 /** Throws a RegistryError for the first option that `call` does not have. */
 export function checkOptions<Call extends keyof OptionsOf>(call: Call, given: OptionsOf[Call]): void {

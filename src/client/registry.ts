@@ -10,12 +10,14 @@ import { serverUrls } from "../base/lib/server-urls.ts";
 import type { Attempt } from "./calls/attempt.ts";
 import { backgroundClock, clock as systemClock, type Clock } from "./lib/clock.ts";
 import { ClusterClient, type Answer, type Call } from "./cluster/cluster-client.ts";
+import { Campaigns } from "./provider/campaigns.ts";
+import { Stopping, type ShutDownOptions } from "./provider/stopping.ts";
 import { elect, type ElectionOptions, type Leadership } from "./provider/election.ts";
 import { RegistryError } from "./errors.ts";
 import { addressOf } from "./provider/listening-server.ts";
 import { Members } from "./cluster/members.ts";
 import { MemoryRegistry } from "./memory-registry.ts";
-import { checkOptions, shutdownTimes, type Declaration, type RegistryOptions } from "./options.ts";
+import { checkOptions, type Declaration, type RegistryOptions } from "./options.ts";
 import { ownAddress } from "./provider/own-address.ts";
 import { discoverParameters, instancePath, instancesPath, queryString, revisionOf } from "./cluster/paths.ts";
 import { Registration } from "./provider/registration.ts";
@@ -42,6 +44,7 @@ export type { RegistryErrorCode } from "./errors.ts";
 export type { Clock } from "./lib/clock.ts";
 export type { Answer, Call } from "./cluster/cluster-client.ts";
 export type { ElectionOptions, Leadership } from "./provider/election.ts";
+export type { ShutDownOptions } from "./provider/stopping.ts";
 export type { ListeningServer } from "./provider/listening-server.ts";
 export type { Addresses } from "./memory-registry.ts";
 export type { Declaration, RegistryOptions } from "./options.ts";
@@ -124,6 +127,8 @@ export class Registry extends EventEmitter<RegistryEvents> {
   readonly #saved: SavedLists | undefined;
   readonly #registrations = new Set<Registration>();
   readonly #leaderships = new Set<Leadership>();
+  readonly #campaigns: Campaigns;
+  #stopping: Stopping | undefined;
   readonly #services = new Map<string, Service>();
   readonly #closed = new AbortController();
   /** The highest revision that this client has written. Its reads wait for it. */
@@ -157,6 +162,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
     this.#background = clusterFor(false);
     this.#transports = [this.#cluster.transport, this.#background.transport];
     this.#renewer = new Renewer({ send: (call) => this.#cluster.call(call), clock: this.#clock, random });
+    this.#campaigns = new Campaigns(this.#clock);
     this.#saved =
       options.savedListsFolder === undefined ? undefined : new SavedLists(options.savedListsFolder);
     if (options.deregisterOnExit !== false) {
@@ -175,6 +181,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
     checkOptions("register", declaration);
     const { service, namespace = "default", id, server, health, checks, load, ...given } = declaration;
     mustBeName(service);
+    if (this.#stopping?.isOver === true) this.#campaigns.resume();
     const address = server === undefined ? undefined : await addressOf(server, this.#clock);
     const { host: namedHost = address?.host, port = address?.port ?? 0, scheme = address?.scheme } = given;
     const host = namedHost ?? (await this.#ownHost());
@@ -190,7 +197,8 @@ export class Registry extends EventEmitter<RegistryEvents> {
         checks,
         load,
         ownHost: namedHost === undefined ? () => this.#ownHost() : undefined,
-        ...shutdownTimes(this.#options),
+        shutDown: (leaver) =>
+          new Stopping(this.#clock, this.#options, () => [leaver], Promise.resolve()).done,
         wrote: (cluster, revision) => this.#wrote(cluster, revision),
         ended: (ended) => this.#ended(this.#registrations, ended),
       },
@@ -214,8 +222,6 @@ export class Registry extends EventEmitter<RegistryEvents> {
         );
     });
     this.#begun(this.#registrations, registration);
-    // An instance whose server is closed cannot be called.
-    server?.once("close", () => void registration.close());
     try {
       await registration.start(options);
     } catch (error) {
@@ -239,9 +245,11 @@ export class Registry extends EventEmitter<RegistryEvents> {
       host: await this.#ownHost(),
       ended: (ended: Leadership) => this.#ended(this.#leaderships, ended),
     };
-    const leadership = await elect(parts, election, options, this.#untilClosed(options.signal));
-    this.#begun(this.#leaderships, leadership);
-    return leadership;
+    return this.#campaigns.run(this.#untilClosed(options.signal), async (signal) => {
+      const leadership = await elect(parts, election, options, signal);
+      this.#begun(this.#leaderships, leadership);
+      return leadership;
+    });
   }
 
   /**
@@ -321,10 +329,28 @@ export class Registry extends EventEmitter<RegistryEvents> {
     return [...this.#registrations];
   }
 
+  /**
+   * Stops what this process provides, without a failed call: it ends leaderships and campaigns, drains the instances,
+   * lets their servers finish the open requests, runs `stop`, and deregisters. It takes `shutdownMs` at most. Calls to
+   * other services keep working.
+   *
+   * A call during a stop joins it, also the stop that a signal has begun. Resolves with whether the registry has confirmed
+   * that all instances are gone. Rejects only if `stop` does.
+   */
+  async shutDown(options: ShutDownOptions = {}): Promise<boolean> {
+    checkOptions("shutDown", options);
+    try {
+      return await this.#stop().join(options, this.#options);
+    } finally {
+      this.#campaigns.reject(new RegistryError("closed", "this process stops, so it does not campaign"));
+    }
+  }
+
   /** Deregisters everything, stops all lists and watches, and closes the connections. Never rejects. */
   async close(): Promise<void> {
     this.#closed.abort(new RegistryError("closed", "this Registry was closed"));
-    await Promise.all([...this.#registrations, ...this.#leaderships].map((item) => item.close()));
+    const items = [...this.#registrations, ...this.#leaderships];
+    await Promise.all([this.#campaigns.idle(), ...items.map((item) => item.close())]);
     await Promise.all([...this.#services.values()].map((service) => service.stop()));
     await this.#saved?.close();
     for (const transport of this.#transports) transport.close();
@@ -335,10 +361,20 @@ export class Registry extends EventEmitter<RegistryEvents> {
   }
 
   /** The process is asked to stop. */
-  readonly #leave = async (): Promise<void> => {
-    const registrations = [...this.#registrations].map((registration) => registration.shutDown());
-    await Promise.all([...registrations, ...[...this.#leaderships].map((leadership) => leadership.close())]);
-  };
+  readonly #leave = (): Promise<unknown> => this.#stop().done;
+
+  /** The stop that is in progress, or a new one. */
+  #stop(): Stopping {
+    if (this.#stopping?.isOver === false) return this.#stopping;
+    const resigned = Promise.all([
+      this.#campaigns.idle(),
+      ...[...this.#leaderships].map((one) => one.close()),
+    ]);
+    const leavers = () => this.registrations.map(({ leaver }) => leaver);
+    this.#stopping = new Stopping(this.#clock, this.#options, leavers, resigned);
+    this.#campaigns.suspend(this.#stopping.done);
+    return this.#stopping;
+  }
 
   async #read<Body>(path: string, query: DiscoverQuery): Promise<Answer<Body>> {
     this.#mustBeOpen();

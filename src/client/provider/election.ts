@@ -123,15 +123,20 @@ export async function elect(
   for (let failures = 1; ; failures += 1) {
     try {
       await untilFree(cluster, name, signal);
+      signal.throwIfAborted();
+      // Without the signal: a claim whose response is not awaited would block the next leader for its whole TTL.
       const response = await cluster.call<RegisterResponse>({
         method: "PUT",
         path: instancePath(name),
         headers: { "if-none-match": "*" },
         body: { host, port: 0, ttlMs, session: randomUUID() },
         idempotencyKey: randomUUID(),
-        signal,
       });
-      return new Leadership(parts, name, response.body, response.firstSentAt);
+      const leadership = new Leadership(parts, name, response.body, response.firstSentAt);
+      // A slow response can come after the lease has ended.
+      const isLate = cluster.clock.now() >= response.firstSentAt + ttlMs * (1 - safetyShareOfTtl);
+      if (!isLate && !signal.aborted) return leadership;
+      await leadership.close();
     } catch (error) {
       signal.throwIfAborted();
       const isTaken = error instanceof RegistryError && error.code === "precondition_failed";

@@ -5,8 +5,9 @@
 
 import { Server as HttpsServer } from "node:https";
 import type { Server } from "node:net";
-import { endsWithin, sleep, type Clock } from "../lib/clock.ts";
+import type { Clock } from "../lib/clock.ts";
 import { clearInterval, setInterval } from "../lib/timers.ts";
+import { until } from "../lib/waiting.ts";
 
 /** The result of `http.createServer()`, `app.listen()` of Express and Koa, and `app.server` of Fastify. */
 export type ListeningServer = Server & {
@@ -21,8 +22,6 @@ export interface ServerAddress {
   readonly scheme: string | undefined;
 }
 
-/** Requests of callers that picked this instance just before it left may still arrive. */
-const lastCallsMs = 500;
 const sweepEveryMs = 100;
 /** Nobody waits this long on purpose. */
 const listenWarningMs = 5_000;
@@ -63,13 +62,51 @@ export function endKeepAlive(server: ListeningServer): void {
   });
 }
 
-/** Finishes the open requests and closes the server. Cuts off requests that take longer than `withinMs`. */
-export async function finishRequests(server: ListeningServer, clock: Clock, withinMs: number): Promise<void> {
-  await sleep(clock, lastCallsMs);
+/** Finishes the open requests and closes the server. Cuts off the requests that are open at the deadline. */
+export async function finishRequests(server: ListeningServer, deadline: AbortSignal): Promise<void> {
+  // From now on the program may close the server too.
+  closeListeners.get(server)?.clear();
   // It may be closed already, which is an error to `close`.
   const closed = new Promise<void>((resolve) => server.close(() => resolve()));
   const sweep = setInterval(() => server.closeIdleConnections?.(), sweepEveryMs);
-  await endsWithin(clock, withinMs, closed);
+  await until(deadline, closed);
   clearInterval(sweep);
   server.closeAllConnections?.();
+}
+
+type CloseListener = () => Promise<unknown>;
+
+const closeListeners = new WeakMap<ListeningServer, Set<CloseListener>>();
+
+/**
+ * Calls the listener as soon as the program calls `close()` of the server, and holds back the callback of that call until
+ * the listener is done. The event `close` is too late: it waits for the last connection while new ones are refused, and
+ * the usual callback ends the process before a request or a warning gets out.
+ *
+ * @param listener Must not reject, and must end soon.
+ * @returns A function that removes the listener.
+ */
+export function onClosing(server: ListeningServer, listener: CloseListener): () => void {
+  const listeners = closeListeners.get(server) ?? watchClose(server);
+  listeners.add(listener);
+  return () => void listeners.delete(listener);
+}
+
+function watchClose(server: ListeningServer): Set<CloseListener> {
+  const listeners = new Set<CloseListener>();
+  closeListeners.set(server, listeners);
+  const close = server.close.bind(server);
+  server.close = (callback) => {
+    if (listeners.size === 0) return close(callback);
+    process.emitWarning(
+      "a registered server was closed without a drain, so calls to it can fail. Stop it with `await registry.shutDown()` instead",
+      { code: "ROLLCALL_NOT_DRAINED" },
+    );
+    const left = Promise.all([...listeners].map((listener) => listener()));
+    listeners.clear();
+    if (typeof callback !== "function") return close();
+    // In a tick of its own, so that the warning is printed first, and an exception is not a rejection.
+    return close((...result) => void left.then(() => process.nextTick(callback, ...result)));
+  };
+  return listeners;
 }

@@ -13,8 +13,8 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { awaitPolls } from "./await-polls.ts";
-import { counted } from "../../base/lib/in-words.ts";
+import { awaitConsumers, warnOfConsumers, type Polling } from "./drain.ts";
+import { clusterWaitMs, type DrainLimits, type Leaver } from "./stopping.ts";
 import { EventEmitter, once } from "node:events";
 import { fullJitter } from "../../base/lib/backoff.ts";
 import { endsWithin, sleep } from "../lib/clock.ts";
@@ -22,7 +22,7 @@ import { untilFree } from "./claim.ts";
 import type { Answer, ClusterClient } from "../cluster/cluster-client.ts";
 import { RegistryError } from "../errors.ts";
 import { Lease } from "./lease.ts";
-import { endKeepAlive, finishRequests, type ListeningServer } from "./listening-server.ts";
+import { onClosing, type ListeningServer } from "./listening-server.ts";
 import { instancePath, queryString, type InstanceName } from "../cluster/paths.ts";
 import { keepPresence } from "./presence.ts";
 import type { Renewable, Renewer } from "./renewer.ts";
@@ -71,9 +71,8 @@ export interface RegistrationParts {
   readonly load: (() => number) | undefined;
   /** Looks up the machine's address. Undefined where the application named one. */
   readonly ownHost: (() => Promise<string>) | undefined;
-  /** How long open requests may still take once the process is asked to stop. */
-  readonly drainMs: number;
-  readonly shutdownMs: number;
+  /** Stops this instance alone. */
+  readonly shutDown: (leaver: Leaver) => Promise<unknown>;
   /** Called with every revision that this registration has written. */
   readonly wrote: (cluster: string, revision: number) => void;
   /** Called once, when the registration is over. */
@@ -82,17 +81,12 @@ export interface RegistrationParts {
 
 const regainBounds = { firstMs: 200, maxMs: 10_000 };
 const checkEveryMs = 5_000;
-/** A process that is asked to stop does not wait longer than this for a registry that does not respond. */
-const leaveWithinMs = 3_000;
-
-/** What the client reads of the API's `Polling`. */
-interface Polling {
-  readonly remainingMs: number;
-  readonly awaited: number;
-  readonly consumers: readonly { readonly protocol: string; readonly address: string }[];
-}
+/** The callback of `server.close()` waits this long for the deregistration. */
+const closedServerWaitMs = 1_000;
 
 export class Registration extends EventEmitter<RegistrationEvents> {
+  /** Not for users: what a stop needs. */
+  readonly leaver: Leaver;
   readonly #parts: RegistrationParts;
   readonly #name: InstanceName;
   #declaration: DeclarationChange;
@@ -116,6 +110,17 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     this.#name = name;
     this.#declaration = declaration;
     this.#lease = new Lease(parts.cluster.clock, () => this.#lost("lease_ended"));
+    const { server, cluster } = parts;
+    this.leaver = {
+      server,
+      drain: (limits) => this.#drain(limits),
+      close: (signal) => this.close({ signal }),
+    };
+    if (server !== undefined) {
+      // An instance whose server is closed cannot be called.
+      const ignore = onClosing(server, () => endsWithin(cluster.clock, closedServerWaitMs, this.close()));
+      this.#stop.signal.addEventListener("abort", ignore);
+    }
     this.#renewable = {
       name,
       incarnation: () => this.incarnation,
@@ -230,21 +235,9 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     await this.close();
   }
 
-  /** Not for users: the process is asked to stop. First callers go elsewhere, then their open requests are finished. */
+  /** Not for users: `Registry.shutDown` for this instance alone. */
   async shutDown(): Promise<void> {
-    const { server, cluster, drainMs, shutdownMs } = this.#parts;
-    if (server !== undefined && this.#closing === undefined) {
-      endKeepAlive(server);
-      const polling = await this.#drain();
-      const startedMs = cluster.clock.now();
-      if (polling !== undefined) await this.#awaitPolls(polling, startedMs + drainMs);
-      await finishRequests(
-        server,
-        cluster.clock,
-        Math.max(0, shutdownMs - (cluster.clock.now() - startedMs)),
-      );
-    }
-    await endsWithin(cluster.clock, leaveWithinMs, this.close({ timeoutMs: leaveWithinMs }));
+    await this.#parts.shutDown(this.leaver);
   }
 
   get #text(): string {
@@ -410,49 +403,26 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     }
   }
 
-  /** Resolves when all watching clients have been notified that they should call other instances. Never rejects. */
-  async #drain(): Promise<Polling | undefined> {
-    if (this.#state !== "registered") return undefined;
-    const waitMs = leaveWithinMs - 1_000;
-    const response = await this.#parts.cluster
+  async #drain(limits: DrainLimits): Promise<boolean> {
+    if (this.#state !== "registered") return false;
+    const { cluster } = this.#parts;
+    const response = await cluster
       .call<{ readonly polling?: Polling }>({
         method: "POST",
         path: `${instancePath(this.#name)}/drain`,
         query: queryString({ incarnation: this.incarnation }),
-        body: { reason: "the process is ending", waitMs },
-        timeoutMs: leaveWithinMs,
-        attemptTimeoutMs: leaveWithinMs,
+        body: { reason: "the process is ending", waitMs: clusterWaitMs - 1_000 },
+        timeoutMs: clusterWaitMs,
+        attemptTimeoutMs: clusterWaitMs,
+        signal: limits.signal,
       })
       .catch(() => null);
-    return response?.body.polling;
-  }
-
-  /** The server still takes calls meanwhile. Warns of the consumers that are left at `untilMs`. Never rejects. */
-  async #awaitPolls(first: Polling, untilMs: number): Promise<void> {
-    const { cluster } = this.#parts;
-    const call = {
-      method: "GET",
-      path: `${instancePath(this.#name)}/drain`,
-      timeoutMs: leaveWithinMs,
-      attemptTimeoutMs: leaveWithinMs,
-    } as const;
-    let last = first;
-    await awaitPolls(first, {
-      untilMs,
-      now: () => cluster.clock.now(),
-      sleep: (ms) => sleep(cluster.clock, ms, this.#stop.signal),
-      ask: async () => (last = (await cluster.call<Polling>(call)).body),
-    }).catch(() => {});
+    const first = response?.body.polling;
+    if (first === undefined) return response !== null;
+    const last = await awaitConsumers(cluster, this.#name, first, limits, this.#stop.signal);
     // An application that has closed the registration does not want to wait.
-    if (last.awaited === 0 || this.#closing !== undefined) return;
-    const names = last.consumers
-      .slice(0, Math.min(last.awaited, 10))
-      .map((one) => `${one.protocol} at ${one.address}`);
-    const which = names.length === 0 ? "" : ` (${names.join(", ")})`;
-    process.emitWarning(
-      `${this.#text} stops before ${counted(last.awaited, "consumer")} that poll${last.awaited === 1 ? "s has" : " have"} read its drain${which}. To wait longer, raise drainMs`,
-      { code: "ROLLCALL_CONSUMERS_BEHIND" },
-    );
+    if (!this.#stop.signal.aborted) warnOfConsumers(this.#name, last);
+    return true;
   }
 
   async #close(options: CallOptions): Promise<boolean> {

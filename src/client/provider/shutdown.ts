@@ -5,6 +5,9 @@
  * Node ends a process on these signals only while nobody listens to them. So when the application listens
  * too, ending is its business. Otherwise the signal is sent again after everybody has left, unless the
  * process has ended by itself by then.
+ *
+ * A framework such as NestJS cleans up, removes its listener, and raises the signal again. That signal must end the
+ * process too, so this listener stays after the first signal: one that is on its way would get lost with the listener.
  */
 
 import { constants } from "node:os";
@@ -31,7 +34,10 @@ export class Shutdown {
   readonly #clock: Clock;
   readonly #leavers = new Set<() => Promise<unknown>>();
   readonly #listeners = new Map<NodeJS.Signals, () => void>();
-  #leavingSince: number | undefined;
+  #isSignalled = false;
+  #isLeaving = false;
+  /** The first signal that nobody else has handled. */
+  #fatal: { readonly signal: NodeJS.Signals; readonly at: number } | undefined;
 
   /** @param clock Its timers must not keep the process alive. */
   constructor(source: SignalSource, clock: Clock) {
@@ -54,23 +60,26 @@ export class Shutdown {
 
   remove(leave: () => Promise<unknown>): void {
     this.#leavers.delete(leave);
-    if (this.#leavers.size === 0 && this.#leavingSince === undefined) this.#stopListening();
+    if (this.#leavers.size === 0 && !this.#isSignalled) this.#stopListening();
   }
 
   async #leave(signal: NodeJS.Signals): Promise<void> {
     const isOurs = this.#source.listenerCount(signal) - signalExitListeners() === 1;
-    if (this.#leavingSince !== undefined) {
+    const now = this.#clock.now();
+    this.#isSignalled = true;
+    if (isOurs) {
       // Somebody presses Ctrl-C again because it takes too long.
-      if (isOurs && this.#clock.now() - this.#leavingSince > echoMs) this.#end(signal);
-      return;
+      if (this.#fatal !== undefined && now - this.#fatal.at > echoMs) return this.#end(signal);
+      this.#fatal ??= { signal, at: now };
     }
-    this.#leavingSince = this.#clock.now();
+    if (this.#isLeaving) return;
+    this.#isLeaving = true;
     const leavers = [...this.#leavers];
     this.#leavers.clear();
     await Promise.all(leavers.map((leave) => leave()));
-    this.#leavingSince = undefined;
-    if (this.#leavers.size === 0) this.#stopListening();
-    if (isOurs) this.#clock.after(endsByItselfMs, () => this.#end(signal));
+    this.#isLeaving = false;
+    const fatal = this.#fatal;
+    if (fatal !== undefined) this.#clock.after(endsByItselfMs, () => this.#end(fatal.signal));
   }
 
   #end(signal: NodeJS.Signals): void {

@@ -1,9 +1,10 @@
-import { EventEmitter } from "node:events";
-import { createServer, request } from "node:http";
+import { EventEmitter, once } from "node:events";
+import { createServer, request, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { shutdownTimes, type RegistryOptions } from "../../../src/client/options.ts";
+import type { RegistryOptions } from "../../../src/client/options.ts";
 import { Shutdown } from "../../../src/client/provider/shutdown.ts";
+import { shutdownTimes } from "../../../src/client/provider/stopping.ts";
 import { startClient } from "../../support/client-registry.ts";
 import { HandClock, settle } from "../../support/hand-clock.ts";
 
@@ -226,4 +227,143 @@ test.for([
   ],
 ] as const)("with the options %j, a process stops within %j", ([options, times]) => {
   expect(shutdownTimes(options)).toEqual(times);
+});
+
+test("a signal that a framework raises again ends the process, but only after all have left", async () => {
+  const { clock, source, shutdown } = start();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  shutdown.add(() => promise);
+  source.once("SIGTERM", () => {});
+  source.emit("SIGTERM");
+  await clock.advance(2_000);
+  source.emit("SIGTERM");
+  await clock.advance(2_000);
+  expect(source.ended).toEqual([]);
+  resolve();
+  await clock.advance(100);
+  expect(source.ended).toEqual(["42 SIGTERM, 0 listeners"]);
+});
+
+test("a signal that is raised again while the last one leaves is not lost", async () => {
+  const { clock, source } = start();
+  source.once("SIGTERM", () => {});
+  source.emit("SIGTERM");
+  await clock.advance(2_000);
+  expect([source.ended, source.emit("SIGTERM")]).toEqual([[], true]);
+  await clock.advance(100);
+  expect(source.ended).toEqual(["42 SIGTERM, 0 listeners"]);
+});
+
+test("the program's handler joins the stop that its signal has begun, with its own step", async () => {
+  const signals = new FakeProcess();
+  const { fake, registry } = await startClient(1, { deregisterOnExit: true }, { signals });
+  await registry.register({ service: "echo", id: "e1", port: 80 });
+  const seen: unknown[] = [];
+  const stop = (): void => void seen.push(fake.get("echo", "e1")?.status);
+  const stops: Promise<boolean>[] = [];
+  signals.on("SIGTERM", () => stops.push(registry.shutDown({ stop })));
+  signals.emit("SIGTERM");
+  signals.emit("SIGTERM");
+  expect(await Promise.all(stops)).toEqual([true, true]);
+  expect([seen, fake.get("echo", "e1"), signals.ended]).toEqual([["draining"], undefined, []]);
+  expect(fake.requests("POST", "/drain")).toHaveLength(1);
+});
+
+test("a stop ends at its deadline although the cluster and the program's step hang", async () => {
+  const clock = new HandClock();
+  const { fake, registry } = await startClient(1, {}, { clock });
+  await registry.register({ service: "echo", id: "e1", port: 80 });
+  await registry.elect("nightly");
+  fake.misbehave = () => "hang";
+  const times: Record<string, unknown> = {};
+  const stop = (signal: AbortSignal): Promise<void> => {
+    times["step"] = clock.now();
+    signal.addEventListener("abort", () => (times["aborted"] = clock.now()));
+    return new Promise(() => {});
+  };
+  void registry
+    .shutDown({ shutdownMs: 8_000, stop })
+    .then((isGone) => (times["end"] = [clock.now(), isGone]));
+  await clock.advance(8_000);
+  expect(times).toEqual({ step: 3_000, aborted: 8_000, end: [8_000, false] });
+  await fake.stop();
+  await clock.advance(60_000);
+});
+
+test("a step that throws rejects the call after the instance has left, and the call can be repeated", async () => {
+  const { fake, registry } = await startClient();
+  await registry.register({ service: "echo", id: "e1", port: 80 });
+  const stop = (): Promise<void> => Promise.reject(new Error("no database"));
+  await expect(registry.shutDown({ stop })).rejects.toThrow("no database");
+  expect(fake.get("echo", "e1")).toBeUndefined();
+  expect(await registry.shutDown()).toBe(true);
+  await registry.register({ service: "echo", id: "e2", port: 80 });
+  await registry.elect("nightly");
+  expect([await registry.shutDown(), fake.get("echo", "e2")]).toEqual([true, undefined]);
+});
+
+test("the signal of a stop ends the wait for consumers", async () => {
+  vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  const { registry, server, consumer } = await polledInstance({ drainMs: 600_000 });
+  const hurry = new AbortController();
+  const stopped = registry.shutDown({ signal: hurry.signal });
+  await expect.poll(() => consumer.asked).toBeGreaterThan(1);
+  hurry.abort();
+  expect([await stopped, server.listening]).toEqual([true, false]);
+});
+
+test("a leader that campaigns in a loop is not elected again, and its campaign rejects after the stop", async () => {
+  const { fake, registry } = await startClient();
+  await registry.register({ service: "echo", id: "e1", port: 80 });
+  let terms = 0;
+  const loop = (async () => {
+    for (;;) {
+      const { signal } = await registry.elect("nightly");
+      terms += 1;
+      await once(signal, "abort");
+    }
+  })().catch((error: unknown) => [error, fake.get("echo", "e1")]);
+  await expect.poll(() => terms).toBe(1);
+  await registry.shutDown();
+  expect(await loop).toEqual([expect.objectContaining({ code: "closed" }), undefined]);
+  expect([terms, fake.get("nightly:leader", "leader")]).toEqual([1, undefined]);
+});
+
+test("a claim that is on its way when the stop begins is given back", async () => {
+  const { fake, registry } = await startClient();
+  const stopped = new Promise((resolve) => {
+    fake.misbehave = ({ method }) => void (method === "PUT" && resolve(registry.shutDown()));
+  });
+  await expect(registry.elect("nightly")).rejects.toMatchObject({ code: "closed" });
+  await stopped;
+  expect([fake.requests("DELETE").length, fake.get("nightly:leader", "leader")]).toEqual([1, undefined]);
+});
+
+async function twoOnOneServer() {
+  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  const { fake, registry } = await startClient();
+  const server = createServer().listen(0, "127.0.0.1");
+  for (const id of ["e1", "e2"]) await registry.register({ service: "echo", id, server });
+  return { warned, fake, registry, server };
+}
+
+test("a server that closes without the call leaves the list while a request is open, with one warning", async () => {
+  const { warned, fake, server } = await twoOnOneServer();
+  const { port } = server.address() as AddressInfo;
+  request({ port, agent: false }, (response) => response.resume()).end();
+  const [, response] = (await once(server, "request")) as [unknown, ServerResponse];
+  const closed = new Promise((resolve) => server.close(resolve));
+  await expect.poll(() => [fake.get("echo", "e1"), fake.get("echo", "e2")]).toEqual([undefined, undefined]);
+  response.end();
+  await closed;
+  expect(warned.mock.calls).toEqual([
+    [expect.stringContaining("registry.shutDown()"), { code: "ROLLCALL_NOT_DRAINED" }],
+  ]);
+});
+
+test.for(["shutDown", "close"] as const)("a server that closes after %s() gets no warning", async (call) => {
+  const { warned, registry, server } = await twoOnOneServer();
+  await registry[call]();
+  await new Promise((resolve) => server.close(resolve));
+  expect(warned.mock.calls).toEqual([]);
 });
