@@ -598,6 +598,18 @@ export const recentRequests = z
   })
   .meta({ id: "RecentRequests" });
 
+const memberSetup = z.strictObject({
+  tokens: z.boolean().describe("Whether it asks for tokens."),
+  tokenFile: z
+    .strictObject({
+      tokens: z.int().describe("How many tokens the file has."),
+      hash: z.string().describe("Covers the names, grants and issuers in the file, and no secret."),
+    })
+    .optional()
+    .describe("The token file that is in use. Only for a token that may read `cluster`."),
+  gateways: z.array(z.string()).describe("The gateways that its options turn on."),
+});
+
 const leaderId = z.string().nullable().describe("The id of the leader. Null if this member knows none.");
 const appliedIndex = z.int().describe("The last log entry that this member has applied.");
 
@@ -674,6 +686,7 @@ export const cluster = z
     requests: recentRequests
       .optional()
       .describe("At the responding member. Only for a token that may read `cluster`."),
+    setup: memberSetup.optional().describe("Of the responding member. Earlier releases leave it out."),
   })
   .meta({ id: "Cluster" });
 

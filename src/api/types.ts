@@ -28,6 +28,7 @@ export type ListedKey = Json<"keyPage">["keys"][number];
 export type EndingCredential = NonNullable<ClientList["endingCredentials"]>["inUse"][number];
 export type ClusterClient = Json<"clientList">["clients"][number];
 export type ClientList = Json<"clientList">;
+export type MemberSetup = NonNullable<Json<"cluster">["setup"]>;
 export type Election = Json<"activity">["elections"][number];
 export type Explanation = Json<"explanation">["instances"][number];
 export type ReadinessCheck = Json<"cluster">["checks"][number];

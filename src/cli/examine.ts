@@ -5,6 +5,7 @@ import { nodesPlace } from "../base/lib/reserved.ts";
 import { openAccessInWords, protections } from "../api/diagnosis/clients.ts";
 import type { Cluster, Json, LargestUsers, ServiceJson, ClientList } from "../api/types.ts";
 import { isFromOutside, problemsOf, type Survey, type View } from "../api/diagnosis/cluster.ts";
+import { compareMembers, type Comparison } from "../api/diagnosis/comparison.ts";
 import { problemsOfInstance } from "../api/diagnosis/service.ts";
 import { mayExplain } from "../api/diagnosis/speed.ts";
 import {
@@ -77,6 +78,7 @@ export async function examine(
   readonly isOutside: boolean;
   readonly cluster: Cluster;
   readonly problems: readonly Verdict[];
+  readonly comparison: Comparison;
   /** The requests of the members whose load may explain a problem. */
   readonly load: ReadonlyMap<string, Json<"recentRequests">>;
 }> {
@@ -86,8 +88,11 @@ export async function examine(
   for (const { cluster } of seen.views)
     if (cluster?.requests !== undefined && mayExplain(cluster.requests, problems))
       load.set(cluster.member, cluster.requests);
-  if (seen.cluster !== null)
-    return { cluster: seen.cluster, problems, load, isOutside: isFromOutside(seen.views, seen.cluster) };
+  if (seen.cluster !== null) {
+    const comparison = compareMembers(seen.views, seen.cluster);
+    const isOutside = isFromOutside(seen.views, seen.cluster);
+    return { cluster: seen.cluster, problems, comparison, load, isOutside };
+  }
   const refusal = seen.views.find((view) => view.cluster === null && view.kind === "refused");
   if (refusal?.cluster === null)
     throw new CommandFailure(exitCodeOf(refusal.status ?? 0, null), `${refusal.url}: ${refusal.why}`);

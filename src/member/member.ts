@@ -52,6 +52,7 @@ import { HoldLog, holdLogEveryMs } from "./hold-log.ts";
 import { LogEvents, logRecovered, logRecovery } from "./log-events.ts";
 import { sampleOf } from "./member-sample.ts";
 import { gatewayRoutes, startGateways } from "./gateways.ts";
+import { setupOf } from "./setup.ts";
 import { permanentRenewalMs, renewPermanentInstances } from "./permanent-instances.ts";
 import { Rejoining, rejoiningTickMs } from "./rejoining.ts";
 import { backupTickMs, ScheduledBackups } from "./scheduled-backups.ts";
@@ -192,6 +193,7 @@ export class Member {
     });
     this.#core.every("renewals of permanent instances", permanentRenewalMs, renewPermanentInstances);
     this.#core.shared(LoginExchange).setIssuers(access.issuers);
+    this.#core.setup = setupOf(config, access);
     this.#core.whileLeader("expiry of logins", loginExpiryEveryMs, removeExpiredLogins);
     this.#core.every("renewal of logins", renewalsEveryMs, (own) =>
       own.core.shared(LoginRenewals).renew(own),
@@ -219,6 +221,7 @@ export class Member {
       certificates.update(changed);
       notePreviousCas(changed);
       this.#core.setTokens(tokens);
+      this.#core.setup = setupOf(config, changed);
       this.#core.shared(LoginExchange).setIssuers(issuers);
       if (tls !== null) this.#http.setTls(tls);
       if (peerTls !== null) this.#network.setTls(peerTls);

@@ -3,7 +3,7 @@
  * Caller, with which it can `view`, `update`, `register` and `follow`. Protocols need no other part of the member.
  */
 
-import type { ReadinessCheck } from "../api/types.ts";
+import type { MemberSetup, ReadinessCheck } from "../api/types.ts";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import type { RollcallError } from "../base/lib/errors.ts";
 import type { AddLogin } from "../state/administration/commands.ts";
@@ -194,6 +194,8 @@ export interface Core {
   temporarySecret(secret: string, lifetimeMs: number): string;
   /** The tokens of --auth-tokens-file. The others are in the replicated state. */
   readonly fileTokens: readonly AccessToken[];
+  /** For the comparison with other members. Undefined until the process has set it. */
+  readonly setup: MemberSetup | undefined;
   /** The rights of every token, and the anonymous ones. */
   allRights(): Iterable<Rights>;
   /** The length of a pause of this process, or of a long turn of its event loop, that has just ended. */

@@ -1,6 +1,6 @@
 /** The `ServingCore` of contract.ts, and the calls by which the member starts and stops it. */
 
-import type { ReadinessCheck } from "../api/types.ts";
+import type { MemberSetup, ReadinessCheck } from "../api/types.ts";
 import { startChecks } from "../api/diagnosis/member.ts";
 import type { AccessToken } from "../base/lib/access-token.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
@@ -69,6 +69,7 @@ export class MemberCore implements ServingCore {
   readonly clients: Clients;
   readonly endingCredentials: EndingCredentials;
   readonly requests = new RequestCounts();
+  setup: MemberSetup | undefined;
   readonly #tokens = new Tokens(() => this.#running?.member ?? null);
   readonly #pause = new RecentPause();
   readonly own: Caller;

@@ -7,6 +7,7 @@ import type { Cluster, ClusterMember, ReadinessCheck } from "../types.ts";
 import { connectionRefused } from "../../base/lib/connection-failure.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
+import { onTokensOff, tokenRefused } from "./comparison.ts";
 import { heldCheck, onHolds } from "./holds.ts";
 import { onPeerTls } from "./peer-tls.ts";
 import { fasterDisk, moreCpu, onSpeed } from "./speed.ts";
@@ -59,6 +60,7 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
     ...otherClusters(views, cluster),
     ...differentClocks(views),
     ...differentVersions(cluster),
+    ...onTokensOff(views, cluster),
     ...onPeerTls(
       cluster,
       views.flatMap((view) =>
@@ -254,7 +256,7 @@ function onMember(member: ClusterMember, views: readonly View[], cluster: Cluste
 /** The problem of a member that did not describe the cluster. */
 function onSilence(
   member: ClusterMember,
-  { why, kind }: Extract<View, { readonly cluster: null }>,
+  { why, kind, status }: Extract<View, { readonly cluster: null }>,
   cluster: Cluster,
   isOutside: boolean,
 ): Verdict {
@@ -269,6 +271,7 @@ function onSilence(
       advice: `Check its process: is it suspended (kill -CONT PID), short of CPU or memory, or blocked on its disk? If it does not recover, kill and restart it. It resumes from its data folder.`,
     });
   }
+  if (status === 401) return tokenRefused(id, why, cluster);
   if (kind === "refused") {
     return verdict("member_not_ready", {
       member: id,

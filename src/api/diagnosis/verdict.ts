@@ -47,6 +47,12 @@ export const codes = {
   certificate_expires: "warning",
   peer_secret_ends: "warning",
   backup_overdue: "warning",
+  // differences between members
+  tokens_off: "critical",
+  token_refused: "warning",
+  token_files_differ: "info",
+  gateways_differ: "info",
+  voters_share_host: "info",
   // a team
   quota_full: "warning",
   quota_low: "warning",
@@ -91,6 +97,7 @@ export type MemberState =
   | "no answer"
   | "not reached"
   | "not trusted"
+  | "token refused"
   | "down"
   | "not ready"
   | "behind"

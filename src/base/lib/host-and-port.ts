@@ -35,6 +35,11 @@ export function hostOfUrl(url: string | URL): string {
   return withoutBrackets(new URL(url).hostname);
 }
 
+/** Whether the URL leads to the machine that connects to it. */
+export function hasLoopbackHost(url: string | URL): boolean {
+  return /^(localhost|127(\.\d+){3}|::1)$/.test(hostOfUrl(url));
+}
+
 /** The URL of the same port for a client with TLS. A port that takes both is advertised with `http://`. */
 export function withTls(url: string): string {
   if (!url.startsWith("http:")) return url;

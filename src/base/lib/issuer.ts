@@ -1,5 +1,7 @@
 /** An issuer of JWTs and its rules, as the token file describes them. */
 
+import { hasLoopbackHost } from "./host-and-port.ts";
+
 export interface IssuerSettings {
   /** The first part of the ids of its people. */
   readonly name: string;
@@ -54,6 +56,5 @@ export const loginMsMax = 604_800_000;
 export function isSafeIssuerUrl(text: string): boolean {
   const url = URL.parse(text);
   if (url === null || url.username !== "" || url.password !== "") return false;
-  const isLoopback = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
-  return url.protocol === "https:" || (url.protocol === "http:" && isLoopback);
+  return url.protocol === "https:" || (url.protocol === "http:" && hasLoopbackHost(url));
 }

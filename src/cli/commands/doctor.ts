@@ -53,21 +53,24 @@ export function define(command: Command): void {
     const examined = examine(connection, isTimeoutGiven ? "timeout" : "longer");
     const caller = ownRights(api);
     let unread = "";
-    // A member that starts or is overloaded refuses lists. The cluster's problem is the finding then.
+    // A member that starts, is overloaded or lacks the token refuses lists. The cluster's problem is the finding then.
     const orNone = async (error: unknown): Promise<readonly never[]> => {
       const isUnavailable = error instanceof CommandFailure && error.exitCode === exitCodes.unavailable;
       const seen = await examined;
       const isExplained =
-        seen.cluster.leader === null || (isUnavailable && seen.problems.some(needsAttention));
+        seen.cluster.leader === null ||
+        (isUnavailable && seen.problems.some(needsAttention)) ||
+        seen.problems.some(({ code }) => code === "token_refused");
       if (!(error instanceof CommandFailure) || !isExplained) throw error;
       unread = " Not all services could be read.";
       return [];
     };
-    const [{ cluster, problems: ofCluster, load, isOutside }, services, ofTeams] = await Promise.all([
-      examined,
-      examineServices(api, namespace).catch(orNone),
-      caller.then((rights) => examineTeams(api, rights)),
-    ]);
+    const [{ cluster, problems: ofCluster, comparison, load, isOutside }, services, ofTeams] =
+      await Promise.all([
+        examined,
+        examineServices(api, namespace).catch(orNone),
+        caller.then((rights) => examineTeams(api, rights)),
+      ]);
     const isUnasked = ({ code }: Verdict): boolean => isOutside && code === "member_not_reached";
     const notAsked = ofCluster.filter(isUnasked).flatMap(({ member }) => member ?? []);
     const general = [...(await nameLargestUsers(api, ofCluster)), ...ofTeams].filter(
@@ -101,12 +104,16 @@ export function define(command: Command): void {
     const consoleUrl = isOutside
       ? connection.servers[0]
       : cluster.members.find(({ id }) => id === cluster.member)?.clientUrl;
+    const { remarks, notCompared } = comparison;
+    const hasReservations = [notAsked, splits, remarks, notCompared, unsure].some(({ length }) => length > 0);
     const text =
       problems.length === 0
-        ? `${looked} ${notAsked.length + splits.length === 0 && unsure === "" ? "All is well." : "Found no problem."}`
+        ? `${looked} ${hasReservations ? "Found no problem." : "All is well."}`
         : `${looked}\n${inWords(problems, consoleUrl)}${server}`;
     const paragraphs = [
       text,
+      ...remarks.map((one) => `Remark: ${explained(one, consoleUrl)}`),
+      notCompared.join("\n"),
       notAskedInWords(notAsked, cluster),
       services.length > lookedAtMax
         ? `Overrides and traffic splits were checked for ${lookedAtMax} of the services.`
@@ -123,6 +130,8 @@ export function define(command: Command): void {
       services: services.length,
       ...(agents.length > 0 && { agents: agents.length }),
       problems,
+      ...(remarks.length > 0 && { remarks }),
+      ...(notCompared.length > 0 && { notCompared }),
       ...(notAsked.length > 0 && { notAsked }),
       ...(unsure !== "" && { unsureOfCredentials: true }),
       ...(splits.length > 0 && { splits: splits.map(({ doubts: _, ...split }) => split) }),
@@ -153,7 +162,7 @@ function splitInWords(split: SplitService & { readonly doubts: readonly string[]
 function notAskedInWords(ids: readonly string[], { platform }: Cluster): string {
   if (ids.length === 0) return "";
   const where = platform === "kubernetes" ? "in a pod, with kubectl exec" : "in the members' network";
-  return `Not asked, because the members' own addresses do not work from here: ${ids.join(", ")}. The cluster hears from them.\nTo check their readiness, certificates and backups too, run this command ${where}.`;
+  return `Not asked, because the members' own addresses do not work from here: ${ids.join(", ")}. The cluster hears from them.\nTo check their readiness, certificates, backups, tokens and gateways too, run this command ${where}.`;
 }
 
 function inWords(problems: readonly Verdict[], consoleUrl: string | undefined): string {
@@ -163,17 +172,20 @@ function inWords(problems: readonly Verdict[], consoleUrl: string | undefined): 
     seen.set(code, alike + 1);
     return alike < shownOfEachCode;
   });
-  const lines = shown.map(({ code, problem, advice }, index) => {
-    const help = consoleUrl === undefined ? "" : `\n   Manual: ${consoleUrl}/${helpAddress(code)}`;
-    return `\n${index + 1}. ${problem}\n   ${advice}${help}`;
-  });
+  const lines = shown.map((one, index) => `\n${index + 1}. ${explained(one, consoleUrl)}`);
   const more = problems.length - shown.length;
   if (more > 0) lines.push(`\nAnd ${more} more with the same codes. To list all: ${rollcall} doctor -o json`);
   return lines.join("\n");
 }
 
+function explained({ code, problem, advice }: Verdict, consoleUrl: string | undefined): string {
+  const manual = consoleUrl === undefined ? "" : `\n   Manual: ${consoleUrl}/${helpAddress(code)}`;
+  return `${problem}\n   ${advice}${manual}`;
+}
+
 const help = `
 The worst problem comes first, each with a link to the manual. The exit status is 1 if there is a problem.
+Remarks follow on differences between members that may be deliberate: token files, gateways, and voters on one host.
 Notes follow on learners, on members that a tunnel does not reach, on the busiest clients, on consumers that may not
-follow a traffic split, and on clients without a token or without TLS. They do not change the exit status.
+follow a traffic split, and on clients without a token or without TLS. Neither changes the exit status.
 With --timeout, each member gets that long to respond.`;

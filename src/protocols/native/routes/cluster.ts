@@ -238,6 +238,10 @@ export async function clusterFacts(caller: Caller): Promise<Json<"cluster">> {
     platform,
     expiry,
     requests: rights.may("read", clusterResource) ? core.requests.report() : undefined,
+    setup: core.setup && {
+      ...core.setup,
+      tokenFile: rights.may("read", clusterResource) ? core.setup.tokenFile : undefined,
+    },
   };
 }
 
