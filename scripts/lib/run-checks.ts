@@ -52,6 +52,7 @@ const longFiles = [
   "state/machine/twin",
   // Real processes.
   "cli/process",
+  "cli/run",
   "client/package",
   "cluster/storage/kill",
   "cluster/transport/failures",

@@ -7,17 +7,21 @@ import { writeInstance } from "../base/lib/written-names.ts";
 import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
 import type { Context } from "./context.ts";
 import { note } from "./output.ts";
+import { drainNotes } from "./polls.ts";
 import { failureInWords } from "./refusals.ts";
 
 /** A registry client that prints what happens to its registrations. This process ends them itself. */
 export function openRegistry({ connection }: Context): Registry {
   const { servers, token } = connection;
-  const registry = new Registry({
-    servers,
-    token: token ?? undefined,
-    clientName: "rollcall command",
-    deregisterOnExit: false,
-  });
+  const registry = new Registry(
+    {
+      servers,
+      token: token ?? undefined,
+      clientName: "rollcall command",
+      deregisterOnExit: false,
+    },
+    { drainObserver: drainNotes() },
+  );
   registry.on("waiting", (registration, error) =>
     note(`${writeInstance(registration)} is not registered yet; trying again ... (${failureInWords(error)})`),
   );

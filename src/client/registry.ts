@@ -11,14 +11,14 @@ import type { Attempt } from "./calls/attempt.ts";
 import { backgroundClock, clock as systemClock, type Clock } from "./lib/clock.ts";
 import { ClusterClient, type Answer, type Call } from "./cluster/cluster-client.ts";
 import { Campaigns } from "./provider/campaigns.ts";
-import { Stopping, type ShutDownOptions } from "./provider/stopping.ts";
+import { Stopping, type DrainObserver, type ShutDownOptions } from "./provider/stopping.ts";
 import { elect, type ElectionOptions, type Leadership } from "./provider/election.ts";
 import { RegistryError } from "./errors.ts";
 import { addressOf } from "./provider/listening-server.ts";
 import { Members } from "./cluster/members.ts";
 import { MemoryRegistry } from "./memory-registry.ts";
 import { checkOptions, type Declaration, type RegistryOptions } from "./options.ts";
-import { ownAddress } from "./provider/own-address.ts";
+import { defaultId, ownAddress } from "./provider/own-address.ts";
 import { discoverParameters, instancePath, instancesPath, queryString, revisionOf } from "./cluster/paths.ts";
 import { Registration } from "./provider/registration.ts";
 import { Renewer } from "./provider/renewer.ts";
@@ -83,7 +83,7 @@ export type {
   WatchQuery,
 } from "./types.ts";
 
-/** For tests. */
+/** For tests and the command line. */
 export interface RegistryEnvironment {
   readonly clock?: Clock;
   /** Returns 0 (inclusive) to 1 (exclusive). */
@@ -91,6 +91,7 @@ export interface RegistryEnvironment {
   /** Distinguishes this process from an earlier one with the same id. */
   readonly session?: string;
   readonly signals?: SignalSource;
+  readonly drainObserver?: DrainObserver;
 }
 
 /** The events of all registrations and services, with the one that they are about first. */
@@ -122,6 +123,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
   readonly #cluster: ClusterClient;
   /** For lists and other background work, which must not keep the process alive. */
   readonly #background: ClusterClient;
+  readonly #drainObserver: DrainObserver | undefined;
   readonly #renewer: Renewer;
   readonly #shutdown: Shutdown | undefined;
   readonly #saved: SavedLists | undefined;
@@ -138,6 +140,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
     super();
     checkOptions("new Registry", options);
     this.#options = options;
+    this.#drainObserver = environment.drainObserver;
     this.#clock = environment.clock ?? systemClock;
     this.#session = environment.session ?? processSession;
     const random = environment.random ?? Math.random;
@@ -371,7 +374,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
       ...[...this.#leaderships].map((one) => one.close()),
     ]);
     const leavers = () => this.registrations.map(({ leaver }) => leaver);
-    this.#stopping = new Stopping(this.#clock, this.#options, leavers, resigned);
+    this.#stopping = new Stopping(this.#clock, this.#options, leavers, resigned, this.#drainObserver);
     this.#campaigns.suspend(this.#stopping.done);
     return this.#stopping;
   }
@@ -428,14 +431,6 @@ function mustBeName(service: unknown): void {
 function warn(code: string, { service, id }: Registration, what: string, error?: Error): void {
   const why = error === undefined ? "" : `: ${error.message}`;
   process.emitWarning(`${service}/${id} ${what}${why}`, { code: `ROLLCALL_${code}` });
-}
-
-/**
- * Names allow no brackets and no percent sign, which addresses of IPv6 may have, and begin with a letter or
- * digit.
- */
-function defaultId(host: string, port: number): string {
-  return `${host}:${port}`.replaceAll(/[^A-Za-z0-9._:@-]/g, "-").replace(/^[^A-Za-z0-9]+/, "");
 }
 
 const functionIds = new WeakMap<object, string>();

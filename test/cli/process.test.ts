@@ -1,26 +1,16 @@
 // What only a real process shows: its output in a pipe, and its end.
 
-import { execFileSync, spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
-import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { earlyOptimization } from "../../src/cli/member-process.ts";
 import { watchEvent } from "../../src/api/schemas.ts";
 import { register } from "../support/commands.ts";
-import { freePorts } from "../support/free-ports.ts";
-import type { LocalMember } from "../support/local-member.ts";
 import { needs } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
+import { entryPoint, start, statusOf } from "./real-process.ts";
 import { servedMember } from "./served-member.ts";
-
-const entryPoint = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
-
-function start(...args: readonly string[]): ChildProcessWithoutNullStreams {
-  const child = spawn(process.execPath, [entryPoint, ...args], { env: { PATH: process.env["PATH"] } });
-  onTestFinished(() => void child.kill("SIGKILL"));
-  return child;
-}
 
 /** Several times what a pipe holds. */
 async function longList(): Promise<string> {
@@ -71,12 +61,6 @@ test("-w prints a list, and then only what has changed", async () => {
   expect(shown).toEqual(["a1 10.0.0.1:8080 up 1", "a2 10.0.0.1:8080 up 1", "a2 10.0.0.1:8080 up 7", ""]);
 });
 
-/** The status of the only instance of `web`; undefined when there is none. */
-function statusOf(member: LocalMember): string | undefined {
-  const filter = { statuses: null, tags: [], version: null, zone: null, metadata: [] };
-  return member.registry.instances("default", "web", filter)[0]?.declared.status;
-}
-
 test("Ctrl-C at a question is a no", async (context) => {
   // It is the terminal here.
   needs(context, "script");
@@ -102,82 +86,6 @@ test("register --keep deregisters when it is told to end", async () => {
   child.kill("SIGTERM");
   expect(await once(child, "exit")).toEqual([0, null]);
   expect(statusOf(member)).toBeUndefined();
-});
-
-/** Answers on the port that it is given, and ends with status 7 at SIGTERM. */
-const program = `
-  process.on("SIGTERM", () => process.exit(7));
-  require("node:http").createServer((_request, response) => response.end("ok")).listen(Number(process.argv[1]), "127.0.0.1");`;
-
-function runProgram(url: string, port: number, ...flags: readonly string[]): ChildProcessWithoutNullStreams {
-  const command = ["--", process.execPath, "-e", program, String(port)];
-  return start(
-    "run",
-    "--service",
-    "web",
-    "--host",
-    "127.0.0.1",
-    "--port",
-    String(port),
-    ...flags,
-    "-s",
-    url,
-    ...command,
-  );
-}
-
-test("run registers a program once it answers, and deregisters it before it ends", async () => {
-  const { url, member } = await servedMember();
-  const child = runProgram(url, (await freePorts(1))[0] ?? 0);
-  await waitFor(() => statusOf(member) === "up", { what: "it is registered" });
-  child.kill("SIGTERM");
-  expect(await once(child, "exit")).toEqual([7, null]);
-  expect(statusOf(member)).toBeUndefined();
-});
-
-test("run --version starts the program, and registers that version", async () => {
-  const { url, member } = await servedMember();
-  const child = runProgram(url, (await freePorts(1))[0] ?? 0, "--version", "2", "--wait", "0");
-  await waitFor(() => statusOf(member) === "up", { what: "it is registered" });
-  expect(await (await fetch(`${url}/v1/services/web/instances`)).json()).toMatchObject({
-    instances: [{ version: "2" }],
-  });
-  child.kill("SIGTERM");
-  await once(child, "exit");
-});
-
-test("run stops its program only when a consumer that polls has read the drain", async () => {
-  const { url, member } = await servedMember();
-  const port = (await freePorts(1))[0] ?? 0;
-  const child = runProgram(url, port);
-  await waitFor(() => statusOf(member) === "up", { what: "it is registered" });
-  const poll = async (): Promise<string> => (await fetch(`${url}/v1/services/web/instances`)).text();
-  await poll();
-  let noted = "";
-  child.stderr.on("data", (text) => (noted += String(text)));
-  child.kill("SIGTERM");
-  await waitFor(() => noted.includes("for 1 consumer to poll web again"), { what: "it waits" });
-  expect(statusOf(member)).toBe("draining");
-  expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe("ok");
-  const exited = once(child, "exit");
-  await poll();
-  expect(await exited).toEqual([7, null]);
-});
-
-test("run --restart starts a program again that was killed, and registers it again", async (context) => {
-  needs(context, "pkill");
-  const { url, member } = await servedMember();
-  const port = (await freePorts(1))[0] ?? 0;
-  const child = runProgram(url, port, "--restart");
-  await waitFor(() => statusOf(member) === "up", { what: "it is registered" });
-  const first = member.registry.revision;
-  execFileSync("pkill", ["-KILL", "-P", String(child.pid)]);
-  await waitFor(() => member.registry.revision > first && statusOf(member) === "up", {
-    what: "it is registered again",
-  });
-  expect(child.exitCode).toBeNull();
-  child.kill("SIGTERM");
-  expect(await once(child, "exit")).toEqual([7, null]);
 });
 
 test("V8 knows the option that lets members reach their full speed early", () => {

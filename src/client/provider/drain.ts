@@ -34,6 +34,7 @@ export async function awaitConsumers(
     get untilMs() {
       return limits.untilMs;
     },
+    progress: (polling) => limits.observer?.waiting(name, polling),
     now: () => cluster.clock.now(),
     sleep: (ms) => sleep(cluster.clock, ms, signal),
     ask: async () =>

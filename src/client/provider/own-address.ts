@@ -53,3 +53,11 @@ export function interfaceAddress(interfaces: ReturnType<typeof networkInterfaces
 function rank({ name, family }: { readonly name: string; readonly family: string }): number {
   return (bridges.test(name) ? 2 : 0) + (family === "IPv4" ? 0 : 1);
 }
+
+/**
+ * `HOST:PORT` as an id. Names allow no brackets and no percent sign, which addresses of IPv6 may have, and begin with a letter or
+ * digit.
+ */
+export function defaultId(host: string, port: number): string {
+  return `${host}:${port}`.replaceAll(/[^A-Za-z0-9._:@-]/g, "-").replace(/^[^A-Za-z0-9]+/, "");
+}

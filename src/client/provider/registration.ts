@@ -421,7 +421,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     if (first === undefined) return response !== null;
     const last = await awaitConsumers(cluster, this.#name, first, limits, this.#stop.signal);
     // An application that has closed the registration does not want to wait.
-    if (!this.#stop.signal.aborted) warnOfConsumers(this.#name, last);
+    if (!this.#stop.signal.aborted) (limits.observer?.waited ?? warnOfConsumers)(this.#name, last);
     return true;
   }
 

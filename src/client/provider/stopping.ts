@@ -4,6 +4,7 @@
  */
 
 import { setMaxListeners } from "node:events";
+import type { InstanceName } from "../cluster/paths.ts";
 import { sleep, type Clock } from "../lib/clock.ts";
 import { Deadline, deferred, until } from "../lib/waiting.ts";
 import { endKeepAlive, finishRequests, type ListeningServer } from "./listening-server.ts";
@@ -32,12 +33,19 @@ export function shutdownTimes({ drainMs, shutdownMs }: ShutdownTimes): {
   return { drainMs: Math.min(drainMs ?? shutdownMs / 5, shutdownMs), shutdownMs };
 }
 
+/** Gets the API's `Polling` during the wait for consumers, instead of the warning. The command line has its own words. */
+export interface DrainObserver {
+  readonly waiting: (name: InstanceName, polling: unknown) => void;
+  readonly waited: (name: InstanceName, polling: unknown) => void;
+}
+
 /** The time that a drain has. A later call can change it. */
 export interface DrainLimits {
   /** Consumers that poll are awaited until this time of the clock. */
   readonly untilMs: number;
   /** Aborted when the drain must end, whatever the cluster does. */
   readonly signal: AbortSignal;
+  readonly observer?: DrainObserver | undefined;
 }
 
 /** An instance that stops. Its functions never reject. */
@@ -62,6 +70,7 @@ export class Stopping {
   /** Resolves with whether the cluster has confirmed that all instances are gone. Never rejects. */
   readonly done: Promise<boolean>;
   readonly #clock: Clock;
+  readonly #observer: DrainObserver | undefined;
   readonly #drainEnd: Deadline;
   readonly #deregistering: Deadline;
   readonly #end: Deadline;
@@ -82,7 +91,9 @@ export class Stopping {
     times: ShutdownTimes,
     leavers: () => readonly Leaver[],
     resigned: Promise<unknown>,
+    observer?: DrainObserver,
   ) {
+    this.#observer = observer;
     this.#clock = clock;
     this.#drainEnd = new Deadline(clock);
     this.#deregistering = new Deadline(clock);
@@ -162,6 +173,7 @@ export class Stopping {
     setMaxListeners(0, signal);
     const untilMs = (): number => this.#pollsUntilMs;
     const limits = {
+      observer: this.#observer,
       signal,
       get untilMs() {
         return untilMs();

@@ -1,0 +1,143 @@
+/** The work of `run`: starts a program, keeps it registered, and passes signals on. The client library does the drain. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs } from "../../base/lib/backoff.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+import { writeInstance } from "../../base/lib/written-names.ts";
+import { defaultId } from "../../client/provider/own-address.ts";
+import type { Declaration, Registry } from "../../client/registry.ts";
+import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
+import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { note } from "../output.ts";
+import { failureInWords } from "../refusals.ts";
+import { ChildProgram } from "./child-program.ts";
+import { awaitOpenPort } from "./open-port.ts";
+import { processTable } from "./process-table.ts";
+
+export interface Supervised {
+  readonly program: string;
+  readonly args: readonly string[];
+  readonly declaration: Declaration & { readonly port: number };
+  readonly isRestarted: boolean;
+  /** How long a stop waits for consumers. */
+  readonly waitMs: number;
+}
+
+/** The pause before a restart. It begins at `firstMs` again after a program that ran for longer than `maxMs`. */
+const restartBounds = { firstMs: 1_000, maxMs: 30_000 };
+const registerRetryMs = 1_000;
+/** A stop waits this much longer than for consumers, if the cluster does not respond. Docker kills after 10 s. */
+const clusterWaitMs = 4_000;
+/** A process that the program leaves behind may be its server, which is finishing its requests. */
+const leftoverGraceMs = 25_000;
+/** They do not stop `run`. Programs take them to reload, to reopen logs, or to stop in their own way. */
+const passedSignals = ["SIGQUIT", "SIGUSR1", "SIGUSR2", "SIGWINCH"] as const;
+
+export class Supervisor {
+  readonly #registry: Registry;
+  readonly #servers: readonly string[];
+  readonly #supervised: Supervised;
+  readonly #stop = new AbortController();
+  /** Ends the wait for consumers. */
+  readonly #hurry = new AbortController();
+  #child: ChildProgram | null = null;
+
+  constructor(registry: Registry, servers: readonly string[], supervised: Supervised) {
+    this.#registry = registry;
+    this.#servers = servers;
+    this.#supervised = supervised;
+    onStopSignals(
+      (signal) => this.#end(signal),
+      () => this.#child?.signal("SIGHUP"),
+    );
+    for (const signal of passedSignals) process.on(signal, () => this.#child?.signal(signal));
+  }
+
+  /** Returns the exit status of the program. */
+  async run(): Promise<number> {
+    const { program, isRestarted } = this.#supervised;
+    for (let exits = 1; ; exits += 1) {
+      const startedAt = performance.now();
+      const status = await this.#runOnce();
+      if (!isRestarted || this.#stop.signal.aborted) return status;
+      if (performance.now() - startedAt > restartBounds.maxMs) exits = 1;
+      const pauseMs = backoffMs(exits, restartBounds);
+      note(`${program} ended with status ${status}; starting it again in ${timeInWords(pauseMs)}.`);
+      await sleep(pauseMs, undefined, { signal: this.#stop.signal }).catch(() => {});
+      if (this.#stop.signal.aborted) return status;
+    }
+  }
+
+  async #runOnce(): Promise<number> {
+    const { program, args } = this.#supervised;
+    const child = new ChildProgram(program, args);
+    this.#child = child;
+    const ended = new AbortController();
+    void this.#register(child, AbortSignal.any([ended.signal, this.#stop.signal]));
+    try {
+      return await child.exited;
+    } catch (error) {
+      const { message } = error as Error;
+      throw new CommandFailure(exitCodes.failed, `${program} cannot be started: ${message}.`);
+    } finally {
+      ended.abort();
+      if (this.#stop.signal.aborted) this.#hurry.abort();
+      const [killed] = await Promise.all([child.endLeftovers(leftoverGraceMs), this.#deregister()]);
+      if (killed.length > 0)
+        note(
+          `Killed what ${program} left running, ${timeInWords(leftoverGraceMs)} after SIGTERM: pid ${killed.join(", ")}.`,
+        );
+    }
+  }
+
+  /** Never rejects, because the program also works without a registry. */
+  async #register(child: ChildProgram, end: AbortSignal): Promise<void> {
+    const { declaration } = this.#supervised;
+    while (!end.aborted) {
+      try {
+        const host = await awaitOpenPort(declaration, this.#servers, end);
+        // Its server is among its processes now.
+        child.look();
+        end.throwIfAborted();
+        // The same after a restart, so that an override stays.
+        const id = declaration.id ?? defaultId(host, declaration.port);
+        const registration = await this.#registry.register({ ...declaration, id }, { signal: end });
+        await registration.ready({ signal: end });
+        return note(`Registered as ${writeInstance({ service: declaration.service, id })}.`);
+      } catch (error) {
+        if (end.aborted) return;
+        note(`Not registered yet: ${failureInWords(error as Error)}`);
+        await sleep(registerRetryMs);
+      }
+    }
+  }
+
+  /** Without a drain, because the program takes no more calls. */
+  async #deregister(): Promise<void> {
+    await this.#registry.shutDown({ signal: AbortSignal.abort() });
+  }
+
+  /** Drains the program before it gets the signal, so that no new calls arrive. */
+  #end(signal: NodeJS.Signals): void {
+    if (this.#stop.signal.aborted) {
+      this.#hurry.abort();
+      return this.#child?.signalAll(signal);
+    }
+    this.#stop.abort();
+    // The terminal has already sent Ctrl-C to the program too.
+    if (signal === "SIGINT" && isInForeground()) return void this.#deregister();
+    const { waitMs } = this.#supervised;
+    void this.#registry.shutDown({
+      drainMs: waitMs,
+      shutdownMs: waitMs + clusterWaitMs,
+      signal: this.#hurry.signal,
+      stop: () => {
+        if (!this.#hurry.signal.aborted) this.#child?.signal(signal);
+      },
+    });
+  }
+}
+
+function isInForeground(): boolean {
+  return processTable().find(({ pid }) => pid === process.pid)?.isInForeground ?? process.stdin.isTTY;
+}
