@@ -1,39 +1,20 @@
 // The package as users get it: built by `npm pack`, without dependencies, for import and require, with types.
 
-import { execFile, execFileSync } from "node:child_process";
-import {
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { execFile } from "node:child_process";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { build } from "vite";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { appWithPackedClient } from "../support/packed-client.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const run = promisify(execFile);
 let app = "";
 
-beforeAll(() => {
-  app = mkdtempSync(join(tmpdir(), "rollcall-package-"));
-  const pack = ["pack", "--silent", "--pack-destination", app];
-  execFileSync("npm", pack, { cwd: join(root, "src/client"), stdio: "pipe" });
-  const installed = join(app, "node_modules/@rollcall/client");
-  mkdirSync(installed, { recursive: true });
-  const [tarball = ""] = readdirSync(app).filter((file) => file.endsWith(".tgz"));
-  execFileSync("tar", ["-xzf", join(app, tarball), "--strip-components=1", "-C", installed]);
-  // The types of Node are all that it needs beside itself.
-  mkdirSync(join(app, "node_modules/@types"));
-  for (const name of ["@types/node", "undici-types"])
-    symlinkSync(join(root, "node_modules", name), join(app, "node_modules", name));
-});
+// The types of Node are all that it needs beside itself.
+beforeAll(() => void (app = appWithPackedClient(["@types/node", "undici-types"])));
 
 afterAll(() => rmSync(app, { recursive: true, force: true }));
 

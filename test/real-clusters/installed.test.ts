@@ -30,6 +30,7 @@ import { certificatesFor } from "../support/certificates.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import { needs, needsCommits } from "../support/needs.ts";
+import { nodeFromNpm } from "../support/node-from-npm.ts";
 import { ShellProcess } from "../support/shell-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { XdsClient } from "../support/xds-client.ts";
@@ -234,22 +235,8 @@ function neededNode(): string {
 }
 
 /** Installs the first version that `engines` allows from npm. Resolves with the path of the program. */
-async function oldestNode(): Promise<string> {
-  const oldest = `${neededNode()}.0`;
-  const name = platform === "darwin-arm64" ? `node-bin-${platform}` : `node-${platform}`;
-  const prefix = join(folder, "oldest-node");
-  await run("npm", [
-    "install",
-    "--prefix",
-    prefix,
-    "--prefer-offline",
-    "--no-audit",
-    "--no-fund",
-    `${name}@${oldest}`,
-  ]);
-  const node = join(prefix, "node_modules", name, "bin/node");
-  expect(await run(node, ["--version"])).toBe(`v${oldest}\n`);
-  return node;
+function oldestNode(): Promise<string> {
+  return nodeFromNpm(`${neededNode()}.0`, join(folder, "oldest-node"));
 }
 
 test("on the oldest supported Node a cluster and an agent run with TLS, and a member judges a resumed session like a new one", async () => {
