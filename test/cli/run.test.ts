@@ -6,12 +6,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test, type TestContext } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { ChildProgram } from "../../src/cli/supervisor/child-program.ts";
 import { processTable } from "../../src/cli/supervisor/process-table.ts";
-import { defaultId, ownAddress } from "../../src/client/provider/own-address.ts";
+import { defaultId } from "../../src/client/provider/own-address.ts";
 import { freePortRun } from "../support/free-ports.ts";
-import { needs, needsLinux } from "../support/needs.ts";
+import { needs, needsLinux, needsOwnAddress } from "../support/needs.ts";
 import { startStopwatch } from "../support/running-time.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { rollcall } from "./commands.ts";
@@ -240,13 +240,8 @@ test("without a terminal, SIGINT is passed on", async () => {
   await expect.poll(output).toContain("got SIGINT");
 });
 
-async function machineAddress({ skip }: TestContext): Promise<string> {
-  const host = await ownAddress([]);
-  return host === "127.0.0.1" ? skip("this machine has only loopback") : host;
-}
-
 test("a program on loopback is not listed at the machine's address, and run says why", async (context) => {
-  await machineAddress(context);
+  await needsOwnAddress(context);
   const { url, member } = await servedMember();
   const { printed } = await startRun(url, { flags: [] });
   await printed("or add --host 127.0.0.1");
@@ -256,7 +251,7 @@ test("a program on loopback is not listed at the machine's address, and run says
 test.for(["all addresses", "the machine's address"])(
   "a program on %s is listed without a warning",
   async (on, context) => {
-    const host = await machineAddress(context);
+    const host = await needsOwnAddress(context);
     const { output, port } = await startRegistered({ flags: [], host: on === "all addresses" ? "" : host });
     expect(output()).toBe(`Registered as web/${defaultId(host, port)}.\n`);
   },

@@ -8,6 +8,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import type { TestContext } from "vitest";
+import { ownAddress } from "../../src/client/provider/own-address.ts";
 
 /** The path of the first of these programs that is on the PATH. */
 export function findProgram(...names: readonly string[]): string | undefined {
@@ -37,6 +38,12 @@ export function needsAddressIn({ skip }: TestContext, variable: string): string 
 /** `what`: the behaviour of Linux that the test relies on. */
 export function needsLinux({ skip }: TestContext, what: string): void {
   if (process.platform !== "linux") skip(`only Linux ${what}`);
+}
+
+/** Resolves with the address at which other machines would reach this one. */
+export async function needsOwnAddress({ skip }: TestContext): Promise<string> {
+  const host = await ownAddress([]);
+  return host === "127.0.0.1" ? skip("this machine has only loopback") : host;
 }
 
 /** Power failures are simulated by a C library that Linux loads into the process. */
