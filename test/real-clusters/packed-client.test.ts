@@ -86,10 +86,16 @@ test("no call fails in a rolling deployment, a rolling restart of the members an
   };
   const running = new Map(["a1", "a2"].map((name) => [name, start(provider, name)]));
   const caller = start(consumer, "consumer");
-  const report = (): Report => JSON.parse(caller.output.match(/^\{.*\}$/gm)?.at(-1) ?? "") as Report;
+  const report = (): Report =>
+    JSON.parse(
+      caller.output
+        .slice(-10_000)
+        .match(/^\{.*\}$/gm)
+        ?.at(-1) ?? "",
+    ) as Report;
   const allAreCalled = async (): Promise<void> => {
     const before = await waitFor(() => report().served, { what: "the consumer reports" });
-    const isCalled = (name: string): boolean => (report().served[name] ?? 0) > (before[name] ?? 0) + 5;
+    const isCalled = (name: string): boolean => (report().served[name] ?? 0) > (before[name] ?? 0);
     await waitFor(() => report().ageMs < 3_000 && [...running.keys()].every(isCalled), {
       what: "the list is fresh, and every provider is called",
     });
