@@ -1,34 +1,62 @@
-/** Shows problems between this page and the registry, and what to do about them. Empty when there are none. */
+/** Shows the problems that belong on every page, and what to do about them. Empty when there are none. */
 
-import { worstFirst } from "../api/diagnosis/verdict.ts";
+import { helpAddress, type Verdict } from "../api/diagnosis/verdict.ts";
 import type { Cluster } from "../api/types.ts";
 import type { App } from "./app.ts";
-import { isForBanner, isPersistent, problemsOfCluster } from "./cluster-state.ts";
+import { forBanner, isOutage, isPersistent, problemsOfCluster } from "./cluster-state.ts";
 import { Mark } from "./marks.tsx";
+import { writeRoute } from "./route.ts";
 
 export function Banner({ app }: { readonly app: App }) {
-  const { cluster, failure } = app.live;
-  const verdict = worstFirst(problemsOfCluster(app.live)).find((one) =>
-    isForBanner(one, app.route.namespace),
-  );
-  // The login page says how to get access.
-  const isRefused = failure !== null && isPersistent(failure) && failure.error.code !== "unauthenticated";
-  if (verdict === undefined && !isRefused) return <div role="status" />;
-  const isCritical = verdict?.severity === "critical";
+  const { failure } = app.live;
+  // The login page says how to get access. Until then, what the page knows of the cluster is out of date.
+  if (failure?.error.code === "unauthenticated") return <div role="status" />;
+  const verdicts = forBanner(problemsOfCluster(app.live), app.route.namespace);
+  const isRefused = failure !== null && isPersistent(failure) && !verdicts.some(isOutage);
   return (
     <div role="status">
-      {/* A screen reader would repeat the countdown of a hold every second. */}
-      <div
-        class={isCritical ? "banner critical" : "banner"}
-        aria-live={verdict?.code === "expiry_held" ? "off" : undefined}
-      >
-        <Mark sign={isCritical ? "gone" : "suspect"} />
-        <div>
-          {isCritical && <strong>Critical: </strong>}
-          <strong>{verdict?.problem ?? "You may not see this."}</strong>{" "}
-          {verdict?.advice ?? failure?.error.message}
-          {verdict?.member !== undefined && cluster !== null && <OtherConsoles cluster={cluster} />}
+      {verdicts.map((verdict) => (
+        <Problem key={verdict.code} app={app} verdict={verdict} />
+      ))}
+      {isRefused && (
+        <div class="banner">
+          <Mark sign="suspect" />
+          <div>
+            <strong>You may not see this.</strong> {failure.error.message}
+          </div>
         </div>
+      )}
+    </div>
+  );
+}
+
+function Problem({ app: { live, route }, verdict }: { readonly app: App; readonly verdict: Verdict }) {
+  const { code, severity, problem, advice, member } = verdict;
+  const isCritical = severity === "critical";
+  return (
+    // A screen reader would repeat the countdown of a hold every second.
+    <div
+      class={isCritical ? "banner critical" : "banner"}
+      aria-live={code === "expiry_held" ? "off" : undefined}
+    >
+      <Mark sign={isCritical ? "gone" : "suspect"} />
+      <div>
+        {isCritical && <strong>Critical: </strong>}
+        <strong>{problem}</strong> {advice}
+        {isOutage(verdict) && member !== undefined && live.cluster !== null && (
+          <OtherConsoles cluster={live.cluster} />
+        )}
+        {isCritical && !isOutage(verdict) && (
+          <p>
+            {route.page === "cluster" ? (
+              <a href={helpAddress(code)}>More in the manual</a>
+            ) : (
+              <a href={writeRoute({ page: "cluster", namespace: route.namespace })}>
+                See all problems of the cluster
+              </a>
+            )}
+          </p>
+        )}
       </div>
     </div>
   );

@@ -2,7 +2,7 @@
 
 import type { Cluster, ClusterMember, Election } from "../api/types.ts";
 import { memberLost, problemsSeenByOne } from "../api/diagnosis/cluster.ts";
-import type { Verdict } from "../api/diagnosis/verdict.ts";
+import { worstFirst, type Verdict } from "../api/diagnosis/verdict.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 
 /** Shorter problems are not shown, milliseconds. */
@@ -42,14 +42,19 @@ export function isPersistent({ sinceMs }: RequestFailure): boolean {
   return Date.now() - sinceMs > patienceMs;
 }
 
-/** These concern everything that is shown of the namespace, so the banner of every page has them. */
-export function isForBanner(verdict: Verdict, namespace: string): boolean {
-  return (
-    isOutage(verdict) || (verdict.code === "expiry_held" && (verdict.namespace ?? namespace) === namespace)
-  );
+/**
+ * The problems that every page shows: the critical ones, and a hold that concerns this namespace. Only the first of each
+ * code, so that five full disks do not fill the screen. The Cluster page lists the rest.
+ */
+export function forBanner(problems: readonly Verdict[], namespace: string): readonly Verdict[] {
+  const isHold = (one: Verdict): boolean =>
+    one.code === "expiry_held" && (one.namespace ?? namespace) === namespace;
+  return worstFirst(problems)
+    .filter((one) => one.severity === "critical" || isHold(one))
+    .filter(({ code }, index, all) => all.findIndex((one) => one.code === code) === index);
 }
 
-function isOutage({ code }: Verdict): boolean {
+export function isOutage({ code }: Verdict): boolean {
   return code === "no_answer" || code === "no_leader";
 }
 

@@ -217,13 +217,47 @@ test("who watches sees the leader die, and another one lead", async (context) =>
   await expectShown(page.getByRole("heading", { name: "One more failure stops writes" }));
   await expectShown(page.getByText(`${leader.id} is down`));
   await expectShown(page.getByText(/because n\d was no longer heard/).first());
-  await expectShown(page.locator(".problem.critical").getByText("Critical:"));
+  await expectShown(page.locator(".banner.critical").getByText("Critical:"));
   await expectShown(page.locator(".problem.warning").getByText(`${leader.id} is down`));
   await expectAccessible(page);
   const dead = page.getByRole("article").filter({ has: page.getByRole("heading", { name: leader.id }) });
   await expectShown(dead.getByText(/^\d.* ago$/));
   await page.reload();
   await expectShown(dead.getByText(/^over \d.* ago$/));
+});
+
+test("a critical problem of the cluster is one sentence on every page, and a healthy cluster has none", async (context) => {
+  const { page, follower, leader } = await openConsole(context, "");
+  const tabs = page.getByRole("navigation", { name: "Pages" }).getByRole("link");
+  const onEveryPage = async (check: () => Promise<void>): Promise<void> => {
+    for (const name of await tabs.allTextContents()) {
+      await tabs.getByText(name, { exact: true }).click();
+      await expectShown(tabs.and(page.locator("[aria-current]")).getByText(name, { exact: true }));
+      await check();
+    }
+  };
+  const banners = page.locator(".banner.critical");
+  await expectShown(page.getByText("3 of 3 members"));
+  await expectShown(tabs.getByText("Keys"));
+  await banners.waitFor({ state: "detached" });
+  await onEveryPage(async () => expect(await banners.count()).toBe(0));
+
+  const other = getCluster()
+    .others(leader.id)
+    .find(({ id }) => id !== follower.id)!;
+  await other.kill();
+  await expectShown(banners);
+  await onEveryPage(async () => {
+    expect(await page.getByText("Critical:", { exact: true }).count()).toBe(1);
+    expect(await banners.textContent()).toMatch(new RegExp(`^Critical: One more failure.*${other.id}`));
+  });
+  await tabs.getByText("Services").click();
+  await expectAccessible(page);
+  await page.getByRole("link", { name: "See all problems of the cluster" }).click();
+  await expectShown(page.locator(".problem").getByText(`${other.id} is down`));
+
+  other.start();
+  await banners.waitFor({ state: "detached" });
 });
 
 test("a member that is cut off says so, and so does the page when that member dies", async (context) => {

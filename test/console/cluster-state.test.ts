@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import type { Cluster, ClusterMember } from "../../src/api/types.ts";
-import { problemsOfCluster } from "../../src/console/cluster-state.ts";
+import { forBanner, problemsOfCluster } from "../../src/console/cluster-state.ts";
 import { headline, ifStopped } from "../../src/api/diagnosis/cluster.ts";
+import { verdict, type Code } from "../../src/api/diagnosis/verdict.ts";
 
 function member(id: string, changes: Partial<ClusterMember> = {}): ClusterMember {
   const urls = { clientUrl: `http://${id}:7401`, peerUrl: `http://${id}:7501` };
@@ -69,4 +70,21 @@ test("a page whose member died does not call the cluster healthy", () => {
   const problems = problemsOfCluster(known(healthy, { failure }));
   expect(problems).toMatchObject([{ code: "no_answer", member: "n1", state: "no answer" }]);
   expect(headline(healthy, problems)).toBe("n1 does not answer");
+});
+
+test("the banner has each kind of critical problem once, keeps the hold of its namespace, and has no other warning", () => {
+  const one = (code: Code, problem: string, more = {}) => verdict(code, { problem, advice: "", ...more });
+  const problems = [
+    one("expiry_held", "pay is held", { namespace: "pay" }),
+    one("expiry_held", "shop is held", { namespace: "shop" }),
+    one("member_down", "n3 is down"),
+    one("one_failure_left", "one is left"),
+    one("disk_full", "n1 is full"),
+    one("disk_full", "n2 is full"),
+  ];
+  expect(forBanner(problems, "shop").map(({ problem }) => problem)).toEqual([
+    "one is left",
+    "n1 is full",
+    "shop is held",
+  ]);
 });

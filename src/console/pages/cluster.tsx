@@ -5,7 +5,7 @@ import type { Cluster, ClusterMember, Election, Json } from "../../api/types.ts"
 import { ActionDialog } from "../action-dialog.tsx";
 import { transferTo } from "../actions.ts";
 import type { App } from "../app.ts";
-import { isForBanner, lastHeardInWords, problemsOfCluster } from "../cluster-state.ts";
+import { forBanner, lastHeardInWords, problemsOfCluster } from "../cluster-state.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { headline, ifStopped } from "../../api/diagnosis/cluster.ts";
 import { requestsInWords } from "../../api/diagnosis/speed.ts";
@@ -22,6 +22,7 @@ export function ClusterPage({ app }: { readonly app: App }) {
   const [next, setNext] = useState<string | null>(null);
   if (cluster === null) return <p class="quiet">Loading the cluster …</p>;
   const problems = problemsOfCluster(app.live);
+  const inBanner = forBanner(problems, app.route.namespace);
   const isLost = problems.some(({ code }) => code === "no_answer");
   return (
     <>
@@ -30,7 +31,7 @@ export function ClusterPage({ app }: { readonly app: App }) {
         {cluster.leader === null ? "No leader" : `${cluster.leader} leads`} in term {cluster.term} · revision{" "}
         {cluster.revision.toLocaleString("en-US")} · connected to {cluster.member}
       </p>
-      <Problems problems={problems.filter((one) => !isForBanner(one, app.route.namespace))} />
+      <Problems problems={problems.filter((one) => !inBanner.includes(one))} />
       <section class="members" aria-label="Members">
         {cluster.members.map((member) => (
           <Member
