@@ -105,6 +105,11 @@ export class LogEvents implements ReplicaObserver {
           { acknowledgedIndex: event.acknowledgedIndex, lastIndex: event.lastIndex },
           "acknowledged log entries are missing: this member does not vote until it has caught up",
         );
+      case "logConflicts":
+        return log.error(
+          { leader: event.leader, ...event.theirs },
+          "the leader's log conflicts with committed entries: the other members have lost acknowledged writes",
+        );
       case "recovered":
         return log.info({ index: event.index }, "recovered: this member votes again");
     }

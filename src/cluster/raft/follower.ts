@@ -130,14 +130,26 @@ export class Follower {
     const { log } = this.#node;
     const fault = appendFault(message);
     if (fault !== null) return this.#node.ignore(message, fault);
-    const skipped = Math.max(log.commitIndex - message.previous.index, 0);
+    if (this.#hasOtherHistory(message.from, message.previous, message.entries)) return;
     // The leader has our committed entries too, and may know less of our log than is true: skip what is
     // committed.
-    if (message.entries.slice(0, skipped).some((entry) => log.conflictsWith(entry))) {
-      return this.#node.ignore(message, "conflicts with committed entries");
-    }
+    const skipped = Math.max(log.commitIndex - message.previous.index, 0);
     if (skipped === 0 && !log.has(message.previous)) return this.#reject(message);
     this.#take(message, message.entries.slice(skipped), message.previous.index + skipped);
+  }
+
+  /** Every leader has all committed entries (paper §5.4.3), unless disks have lost what they acknowledged. */
+  #hasOtherHistory(leader: NodeId, previous: EntryId, entries: readonly EntryId[]): boolean {
+    const { log } = this.#node;
+    if (previous.index > log.commitIndex) return false;
+    // Terms never decrease along a log, so this finds a conflict with compacted entries too.
+    const termMax = log.termAt(log.commitIndex) ?? Infinity;
+    const conflicts = (id: EntryId): boolean =>
+      id.index <= log.commitIndex && (log.conflictsWith(id) || id.term > termMax);
+    const found = conflicts(previous) ? previous : entries.find(conflicts);
+    if (found === undefined) return false;
+    this.#node.event({ kind: "logConflicts", leader, theirs: { term: found.term, index: found.index } });
+    return true;
   }
 
   /** The log equals the leader's up to `previousIndex`; `entries` follow there. */
@@ -236,6 +248,7 @@ export class Follower {
   #snapshotOffer(message: SnapshotOffer): void {
     const { log } = this.#node;
     const { meta, from } = message;
+    if (this.#hasOtherHistory(from, meta.last, [])) return;
     if (meta.last.index <= log.commitIndex) {
       return this.#accept(
         { from, previousIndex: meta.last.index },

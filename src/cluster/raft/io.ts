@@ -203,7 +203,12 @@ export type RaftEvent =
    * the log.
    */
   | { readonly kind: "entriesLost"; readonly acknowledgedIndex: Index; readonly lastIndex: Index }
-  | { readonly kind: "recovered"; readonly index: Index };
+  | { readonly kind: "recovered"; readonly index: Index }
+  /**
+   * The leader's log has `theirs`, where this member has committed another entry. A majority has lost acknowledged
+   * entries, and has gone on without them. This member can never follow it.
+   */
+  | { readonly kind: "logConflicts"; readonly leader: NodeId; readonly theirs: EntryId };
 
 /** One follower as the leader sees it; for status pages, metrics and checkers. */
 export interface PeerStatus {

@@ -21,6 +21,8 @@ export interface Disagreement {
   readonly members: readonly NodeId[];
   /** A quorum agrees on the other hash, so this member is wrong. */
   readonly isOddOneOut: boolean;
+  /** The logs differ in a committed entry. `own` and `others` then describe the two entries. */
+  readonly isOfLog?: true;
 }
 
 export interface ReplicaObserver {

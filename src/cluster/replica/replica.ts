@@ -267,6 +267,7 @@ export class Replica implements RegistryMember, PeerHandler {
   #raftEvent(event: RaftEvent): void {
     this.#options.observer.raft(event);
     if (event.kind === "membershipChanged") this.#connectTo(event.membership, event.at);
+    if (event.kind === "logConflicts") this.#stateHashes.logConflicts(event.leader, event.theirs);
     if (event.kind === "transferAborted") this.#health.transferFailed(event.to);
     if (event.kind === "leaderChanged" && event.leader !== null) this.#driver.wake();
   }

@@ -23,6 +23,8 @@ export interface KeptState {
   readonly dir: string;
   /** The members at the time of the mark. Empty if the mark cannot be read. */
   readonly peers: readonly BootstrapPeer[];
+  /** Whether the leader's log conflicted with committed entries. */
+  readonly isOfLog?: true | undefined;
 }
 
 /** Synchronous, so that the mark is durable before this process does anything else. Throws if the disk refuses. */
@@ -31,9 +33,9 @@ export function markWrongState(
   disagreement: Disagreement,
   members: readonly BootstrapPeer[],
 ): void {
-  const { index, own, others } = disagreement;
+  const { index, own, others, isOfLog } = disagreement;
   const peers = members.map(({ id, peerUrl }) => ({ id, peerUrl }));
-  const text = `${JSON.stringify({ index, ownHash: own, majorityHash: others, peers }, null, 2)}\n`;
+  const text = `${JSON.stringify({ index, ownHash: own, majorityHash: others, isOfLog, peers }, null, 2)}\n`;
   try {
     fs.writeFileSync(join(dir, markName), text, { mode: 0o600, flush: true });
   } finally {
@@ -65,14 +67,16 @@ export function keptStateIn(dir: string): KeptState | null {
   if (number === 0) return null;
   const kept = keptPath(dir, number);
   try {
-    const { peers } = JSON.parse(fs.readFileSync(join(kept, markName), "utf8")) as Pick<KeptState, "peers">;
-    return { dir: kept, peers: [...peers] };
+    const { peers, isOfLog } = JSON.parse(fs.readFileSync(join(kept, markName), "utf8")) as KeptState;
+    return { dir: kept, peers: [...peers], ...(isOfLog === true && { isOfLog }) };
   } catch {
     return { dir: kept, peers: [] };
   }
 }
 
-export function keptInWords({ dir }: KeptState): string {
+export function keptInWords({ dir, isOfLog }: KeptState): string {
+  if (isOfLog === true)
+    return `the leader's log conflicted with entries that this member had committed, so the others have lost acknowledged writes; this member's data is kept in ${dir}`;
   return `the member's earlier state differed from the majority's, and is kept in ${dir}`;
 }
 

@@ -116,6 +116,8 @@ function describeEvent(id: NodeId, term: Term, event: RaftEvent): string {
       return `${id} was removed at ${event.index}`;
     case "entriesLost":
       return `${id} finds that it has lost ${event.lastIndex + 1}..${event.acknowledgedIndex}`;
+    case "logConflicts":
+      return `${id} finds that ${event.leader} has another history at ${event.theirs.index}`;
     case "recovered":
       return `${id} has recovered at ${event.index}`;
   }

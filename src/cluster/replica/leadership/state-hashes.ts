@@ -13,7 +13,7 @@
 import type { ReadinessCheck } from "../../../api/types.ts";
 import { stateChecks } from "../../../api/diagnosis/states.ts";
 import { quorumSize } from "../../raft/quorum.ts";
-import type { Entry, Index, Member, NodeId } from "../../raft/types.ts";
+import type { Entry, EntryId, Index, Member, NodeId } from "../../raft/types.ts";
 import type { Machine } from "../../../state/machine/machine.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { Disagreement } from "../observer.ts";
@@ -108,7 +108,6 @@ export class StateHashes {
 
   /** `others`: the newest checkpoints of each member. */
   compare(others: ReadonlyMap<NodeId, readonly Checkpoint[]>): void {
-    const { self, settings, ports, observer } = this.#options;
     const { members, voters } = this.#driver.core.membership;
     const own = this.checkpoints;
     for (const [id, theirs] of others) {
@@ -120,14 +119,36 @@ export class StateHashes {
     const disagreement = disagreementOf(own, others, voters);
     if (disagreement === null || this.#isWrong) return;
     const { index, isOddOneOut } = disagreement;
-    if (index > this.#reportedIndex || isOddOneOut) observer.stateDiffers(disagreement);
+    if (isOddOneOut) {
+      const { own: hash, members: majority } = disagreement;
+      const found = `the state after entry ${index} has the hash ${hash} here, and another one at ${majority.join(" and ")}`;
+      return this.#withdraw(disagreement, found);
+    }
+    if (index > this.#reportedIndex) this.#options.observer.stateDiffers(disagreement);
     this.#reportedIndex = Math.max(this.#reportedIndex, index);
-    if (!isOddOneOut) return;
+  }
+
+  /** A majority has elected a leader without entries that this member has committed. No hash is needed to know that. */
+  logConflicts(leader: NodeId, { index, term }: EntryId): void {
+    if (this.#isWrong) return;
+    const [own, others] = ["a committed entry", `an entry of term ${term}`];
+    this.#withdraw(
+      { index, own, others, members: [leader], isOddOneOut: true, isOfLog: true },
+      `the log of the leader ${leader} conflicts with the committed entry ${index}, so the others have lost acknowledged writes`,
+    );
+  }
+
+  #withdraw(disagreement: Disagreement, found: string): void {
+    const { self, settings, ports, observer } = this.#options;
+    const servers = this.#driver.core.membership.members.filter(({ id }) =>
+      disagreement.members.includes(id),
+    );
+    observer.stateDiffers(disagreement);
     this.#isWrong = true;
     // It no longer leads or applies anything, but still sends its reports.
     this.#driver.stop();
     ports.scheduler.after(intervalsBeforeEnd * settings.reportIntervalMs, () =>
-      this.#driver.fail(wrongState(self.id, disagreement, members)),
+      this.#driver.fail(wrongState(self.id, found, servers)),
     );
   }
 
@@ -141,10 +162,10 @@ export class StateHashes {
   }
 }
 
-function wrongState(id: NodeId, { index, own, members }: Disagreement, all: readonly Member[]): Error {
-  const servers = all.filter((one) => members.includes(one.id)).map(({ clientUrl }) => clientUrl);
+function wrongState(id: NodeId, found: string, majority: readonly Member[]): Error {
+  const servers = majority.map(({ clientUrl }) => clientUrl);
   return new Error(
-    `the state after entry ${index} has the hash ${own} here, and another one at ${members.join(" and ")}: this member differs from the majority. Its next start sets its data aside for inspection. Start it, and run: ${rollcall} members replace ${id} --server ${servers.join(",")}`,
+    `${found}: this member differs from the majority. Its next start sets its data aside for inspection. Start it, and run: ${rollcall} members replace ${id} --server ${servers.join(",")}`,
   );
 }
 
