@@ -8,6 +8,7 @@ import type { Config, OptionName } from "./base/config/options.ts";
 import { readConfig } from "./base/config/read-config.ts";
 import { readConfigFile } from "./base/config/read-file.ts";
 import { Member } from "./member/member.ts";
+import type { OptionsFile } from "./member/next-start.ts";
 import { createLogger, type Logger, type RootLogger } from "./base/observability/logger.ts";
 import { onStopSignals } from "./cluster/runtime/stop-signals.ts";
 
@@ -18,14 +19,16 @@ export async function serveMember(given: {
 }): Promise<void> {
   // Files that this process creates are readable by its user only.
   process.umask(0o077);
-  const file = given.configPath === null ? null : readConfigFile(given.configPath);
+  const { flags, configPath: path } = given;
+  const read = (doubt?: (doubt: string) => void): Config =>
+    readConfig({
+      flags,
+      env: process.env,
+      file: path === null ? null : readConfigFile(path),
+      ...(doubt && { doubt }),
+    });
   const doubts: string[] = [];
-  const config = readConfig({
-    flags: given.flags,
-    env: process.env,
-    file,
-    doubt: (doubt) => doubts.push(doubt),
-  });
+  const config = read((doubt) => doubts.push(doubt));
   const logger = createLogger({
     level: config.logLevel,
     format: config.logFormat,
@@ -37,7 +40,7 @@ export async function serveMember(given: {
     logger.writeNow();
   });
   try {
-    const starting = start(config, logger);
+    const starting = start(config, logger, path === null ? null : { path, read });
     stopOnSignals(starting, config.shutdownDelayMs + config.shutdownMs, logger);
     const member = await starting;
     await member.ended;
@@ -46,8 +49,8 @@ export async function serveMember(given: {
   }
 }
 
-async function start(config: Config, logger: Logger): Promise<Member> {
-  const member = await Member.create(config, logger);
+async function start(config: Config, logger: Logger, optionsFile: OptionsFile | null): Promise<Member> {
+  const member = await Member.create(config, logger, optionsFile);
   await member.start();
   return member;
 }

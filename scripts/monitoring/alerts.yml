@@ -132,7 +132,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: One more failure stops all writes, if they have not stopped already.
-          action: "Bring back the members that are down or cannot write: rollcall doctor"
+          action: "See which members are down, cannot write or cannot connect to each other: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/one_failure_left"
       - alert: RollcallStateDiffers
         expr: max by (job) (rollcall_problems{job="rollcall", code="state_differs"}) > 0
@@ -141,6 +141,38 @@ groups:
           summary: Members hold different data after the same log entry.
           action: "See which member, and how to replace it: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/state_differs"
+      - alert: RollcallTwoClusters
+        expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="two_clusters"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Two clusters have {{ $labels.about }} as their member, and neither gets the writes of the other."
+          action: "See how to keep the right one: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/two_clusters"
+      - alert: RollcallMemberCloned
+        expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="member_cloned"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Two processes claim to be {{ $labels.about }}."
+          action: "See their addresses: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/member_cloned"
+      - alert: RollcallPeerUnreachable
+        expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="peer_unreachable"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A member cannot open a new connection to {{ $labels.about }}."
+          action: "See which, and why: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/peer_unreachable"
+      - alert: RollcallStartFails
+        expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="start_fails"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.about }} runs, but could not start again."
+          action: "See which file to correct: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/start_fails"
       - alert: RollcallMemberDown
         expr: up{job="rollcall"} == 0
         for: 1m

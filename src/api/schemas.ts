@@ -9,6 +9,7 @@ import { accessRights } from "../base/lib/access-token.ts";
 import { auditActions } from "../base/lib/audit.ts";
 import { errorCodes } from "../base/lib/errors.ts";
 import { heldCauses, holdCauses } from "../base/lib/hold-causes.ts";
+import { weaknessCauses } from "./diagnosis/tolerance.ts";
 import type { Code } from "./diagnosis/verdict.ts";
 
 const revision = z
@@ -623,13 +624,34 @@ export const cluster = z
     appliedIndex,
     revision,
     quorum: z.int().describe("How many voters form a majority."),
-    failuresTolerated: z.int().describe("How many more voters may fail before the quorum is lost."),
+    failuresTolerated: z
+      .int()
+      .describe(
+        "If any voters of this number die now, and every connection must be opened again, writes go on. What is not known does not count.",
+      ),
+    weaknesses: z
+      .array(
+        z.strictObject({
+          member: memberId.describe("The member that does not count, or that cannot open a new connection."),
+          peer: memberId
+            .nullable()
+            .describe("The member that it cannot connect to. Null if the weakness is its own."),
+          cause: z.enum(weaknessCauses).describe("Why. `unknown`: it has not been tried yet."),
+          detail: z.string().describe("The same in words."),
+        }),
+      )
+      .describe("Why the cluster tolerates fewer failures than its size allows. Learners are listed too."),
     members: z
       .array(
         z.strictObject({
           id: memberId,
           role: z.enum(["leader", "follower", "learner", "recovering"]).describe("Its present role in Raft."),
           voter: z.boolean().describe("Whether it counts for the quorum."),
+          canStop: z
+            .boolean()
+            .describe(
+              "Whether writes go on if it is stopped now, and every connection must be opened again.",
+            ),
           clientUrl: z.string().describe("Where clients reach it."),
           peerUrl: z.string().describe("Where the other members reach it."),
           reachable: z

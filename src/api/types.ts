@@ -35,9 +35,9 @@ export type ReadinessCheck = Json<"cluster">["checks"][number];
 
 export type ClusterMember = MayLack<
   Json<"cluster">["members"][number],
-  "diskWriteMs" | "eventLoopLagMs" | "peerTls"
+  "diskWriteMs" | "eventLoopLagMs" | "peerTls" | "canStop"
 >;
-export type Cluster = MayLack<Omit<Json<"cluster">, "members">, "checks"> & {
+export type Cluster = MayLack<Omit<Json<"cluster">, "members">, "checks" | "weaknesses"> & {
   readonly members: readonly ClusterMember[];
 };
 export type AuditEntry = MayLack<Json<"auditEntry">, "count" | "firstAt">;

@@ -1,19 +1,32 @@
-/** The conditions of `wait` and `check`: ready: a member is ready. leader: it knows a leader. */
+/** The conditions of `wait` and `check`. */
 
-import { Argument } from "commander";
+import { Argument, type Command } from "commander";
+import { obstacleToStop } from "../api/diagnosis/weaknesses.ts";
+import { problemsOf } from "../api/diagnosis/cluster.ts";
 import type { Cluster } from "../api/types.ts";
+import { rollcall } from "../base/lib/own-command.ts";
 import { errorFromResponse } from "../client/errors.ts";
 import { TransportError } from "../client/cluster/transport.ts";
+import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { reasonOf, type Connection } from "./http.ts";
 import { failureInWords } from "./refusals.ts";
+import { survey } from "./survey.ts";
 
-export type Condition = "ready" | "leader";
+/** Each condition, and how to say that it does not hold. */
+export const conditions = {
+  ready: "Not ready",
+  leader: "No leader",
+  "can-stop": "Not safe to stop",
+} as const;
+export type Condition = keyof typeof conditions;
 
-export const conditionArgument = (): Argument =>
-  new Argument("<ready|leader>", "ready: a member is ready. leader: it knows a leader").choices([
-    "ready",
-    "leader",
-  ]);
+export function addConditionArguments(command: Command): Command {
+  const meanings =
+    "ready: a member is ready. leader: it knows a leader. can-stop: the others would go on without the member";
+  return command
+    .addArgument(new Argument("<ready|leader|can-stop>", meanings).choices(Object.keys(conditions)))
+    .argument("[member]", "for can-stop: the member to stop (default: the only one in --server)");
+}
 
 /** A member that is silent for longer is not ready, milliseconds. */
 const responseMs = 2_000;
@@ -24,8 +37,47 @@ export interface Finding {
   readonly words: string;
 }
 
+/** `member`: only for `can-stop`. Throws a CommandFailure if it is missing, or if the cluster does not have it. */
+export function find(connection: Connection, condition: Condition, member?: string): Promise<Finding> {
+  if (condition === "can-stop") return findCanStop(connection, member);
+  if (member === undefined) return findAtAny(connection, condition);
+  throw new CommandFailure(
+    exitCodes.usage,
+    `${condition} takes no name. To ask one member, give its --server URL.`,
+  );
+}
+
+/** The member with the newest term decides, because a leader that is cut off may not have noticed yet. */
+async function findCanStop(connection: Connection, named: string | undefined): Promise<Finding> {
+  const { servers, timeoutMs } = connection;
+  if (named === undefined && servers.length > 1)
+    throw new CommandFailure(
+      exitCodes.usage,
+      `Name the member to stop, as in: ${rollcall} check can-stop n1`,
+    );
+  const seen = await survey(connection, Math.min(responseMs, timeoutMs));
+  const { cluster, views } = seen;
+  const id = named ?? views[0]?.cluster?.member;
+  if (cluster === null || id === undefined) return { isMet: false, words: problemsOf(seen)[0]!.problem };
+  const member = cluster.members.find((one) => one.id === id);
+  if (member === undefined)
+    throw new CommandFailure(
+      exitCodes.notFound,
+      `The cluster has no member ${id}. ${rollcall} members lists all.`,
+    );
+  const obstacle = obstacleToStop(member, cluster);
+  if (obstacle !== null) return { isMet: false, words: `Writes may stop without ${id}: ${obstacle}.` };
+  // It may be stopped for good, so this is no obstacle.
+  const warnings = problemsOf(seen).filter((one) => one.code === "start_fails" && one.member === id);
+  const lines = [
+    `${id} can be stopped: the others go on without it.`,
+    ...warnings.map(({ problem }) => problem),
+  ];
+  return { isMet: true, words: lines.join("\n") };
+}
+
 /** Asks all members at once. One where the condition holds is enough. */
-export async function find(connection: Connection, condition: Condition): Promise<Finding> {
+async function findAtAny(connection: Connection, condition: Condition): Promise<Finding> {
   const questions = connection.servers.map(async (server) => {
     const finding = await findAt(connection, server, condition);
     if (!finding.isMet) throw new Error(finding.words);

@@ -1,5 +1,7 @@
 /** Asks the cluster for the facts that `api/diagnosis/` judges, for `status` and `doctor`. */
 
+import { setTimeout as sleep } from "node:timers/promises";
+import { isToleranceUnknown } from "../api/diagnosis/weaknesses.ts";
 import { agentsAmong, type AgentState } from "../api/diagnosis/agents.ts";
 import { nodesPlace } from "../base/lib/reserved.ts";
 import { openAccessInWords, protections } from "../api/diagnosis/clients.ts";
@@ -69,6 +71,19 @@ async function surveyWith(connection: Connection, patience: Patience): Promise<S
     : seen;
 }
 
+/** After a start or an election, the members need a moment to try each other. Milliseconds. */
+const settlingMs = 1_500;
+
+async function settledSurvey(connection: Connection, patience: Patience): Promise<Survey> {
+  const deadline = performance.now() + Math.min(settlingMs, connection.timeoutMs);
+  for (;;) {
+    const seen = await surveyWith(connection, patience);
+    if (seen.cluster === null || !isToleranceUnknown(seen.cluster) || performance.now() >= deadline)
+      return seen;
+    await sleep(100);
+  }
+}
+
 /** Asks all members. Throws a CommandFailure if none responds. */
 export async function examine(
   connection: Connection,
@@ -82,7 +97,7 @@ export async function examine(
   /** The requests of the members whose load may explain a problem. */
   readonly load: ReadonlyMap<string, Json<"recentRequests">>;
 }> {
-  const seen = await surveyWith(connection, patience);
+  const seen = await settledSurvey(connection, patience);
   const problems = problemsOf(seen);
   const load = new Map<string, Json<"recentRequests">>();
   for (const { cluster } of seen.views)

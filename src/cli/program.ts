@@ -188,12 +188,12 @@ const occasional: Groups = {
       load: () => import("./commands/holds.ts"),
     },
     wait: {
-      summary: "waits until a member is ready, or there is a leader",
+      summary: "waits until a member is ready or can be stopped, or there is a leader",
       ignores: ["namespace"],
       load: () => import("./commands/wait.ts"),
     },
     check: {
-      summary: "exits with status 0 if a member is ready, otherwise with 1",
+      summary: "exits with status 0 if such a condition holds now, otherwise with 1",
       ignores: ["namespace"],
       load: () => import("./commands/check.ts"),
     },

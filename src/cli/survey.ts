@@ -59,12 +59,17 @@ function clockIn({ headers: { date = "" } }: MemberResponse, nowMs: number): num
   return Date.parse(date) + 500 - nowMs;
 }
 
-/** The response that knows a leader, with the newest term, and best from that leader itself. */
+/**
+ * The response that knows a leader, with the newest term, and best from that leader itself. Of two clusters, it is that of
+ * the larger one. During an upgrade, a follower of the new release knows more than a leader of the old one.
+ */
 function bestPicture(views: readonly View[]): Cluster | null {
   const pictures = views.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]));
-  const rank = ({ leader, member, term }: Cluster): readonly number[] => [
+  const rank = ({ clusterId, leader, member, term, weaknesses }: Cluster): readonly number[] => [
+    pictures.filter((one) => one.clusterId === clusterId).length,
     leader === null ? 0 : 1,
     term,
+    weaknesses === undefined ? 0 : 1,
     leader === member ? 1 : 0,
   ];
   const [best = null] = pictures.toSorted((left, right) => compare(rank(right), rank(left)));

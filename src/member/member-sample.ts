@@ -1,11 +1,11 @@
 /** The state of a member for `/metrics`. */
 
 import type { MemberSample } from "../serving/metrics/metrics.ts";
-import type { RaftStatus } from "../cluster/raft/io.ts";
+import { failuresTolerated } from "../api/diagnosis/tolerance.ts";
 import { instanceStatuses } from "../state/registry/model.ts";
 import type { RegistryView } from "../state/registry/view.ts";
 import { isReachable } from "../cluster/replica/leadership/successors.ts";
-import { failuresTolerated, type Replica } from "../cluster/replica/replica.ts";
+import type { Replica } from "../cluster/replica/replica.ts";
 import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 
 export function sampleOf(replica: Replica, network: HttpPeerNetwork): MemberSample {
@@ -24,7 +24,7 @@ export function sampleOf(replica: Replica, network: HttpPeerNetwork): MemberSamp
     memory: replica.capacity.own ?? { usedBytes: 0, limitBytes: 0 },
     keyspace: registry.keyspaceUse,
     waiting: replica.waiting(),
-    failuresTolerated: status.role === "leader" ? toleratedBy(status) : 0,
+    failuresTolerated: failuresTolerated(status.membership, replica.admin.weaknesses),
     connections: network.connections(),
     peers: status.peers.map((peer) => ({
       id: peer.id,
@@ -33,11 +33,6 @@ export function sampleOf(replica: Replica, network: HttpPeerNetwork): MemberSamp
       lagEntries: peer.lastContactMs === null ? null : Math.max(0, status.lastIndex - peer.matchIndex),
     })),
   };
-}
-
-function toleratedBy({ id, membership, peers }: RaftStatus): number {
-  const active = peers.filter(isReachable).map((peer) => peer.id);
-  return failuresTolerated(membership, new Set([id, ...active]));
 }
 
 function countsOf(

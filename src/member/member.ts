@@ -4,11 +4,16 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { foreignCallChecks, wipedCheck } from "../api/diagnosis/cluster.ts";
+import type { ReadinessCheck } from "../api/types.ts";
 import { advertisedUrls, knownHostNames, type Urls } from "../base/config/addresses.ts";
 import { options, type Config } from "../base/config/options.ts";
 import { readJoinToken, readPeerSecrets } from "../base/config/read-file.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
 import { tlsModeOf, protocolsWithOptionalTls } from "../base/config/tls-modes.ts";
+import { isLoopback } from "../base/config/validate.ts";
+import { hostOfUrl } from "../base/lib/host-and-port.ts";
 import { ownVersion } from "../base/config/package.ts";
 import { runHealthChecks } from "./probes/health-checks.ts";
 import { openApiDocument } from "../protocols/native/docs/openapi.ts";
@@ -37,7 +42,7 @@ import { StorageRefusal } from "../cluster/storage/refusal.ts";
 import { keptInWords, markWrongState } from "../cluster/storage/wrong-state.ts";
 import { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 import type { PeerSecrets } from "../base/lib/peer-secrets.ts";
-import { PeerSecret, peerSecretEveryMs } from "./peer-secret.ts";
+import { PeerSecret } from "./peer-secret.ts";
 import { previousCasIn } from "./pem.ts";
 import { CertificateExpiry } from "./certificate-expiry.ts";
 import { CredentialFiles, readCredentials, type Credentials } from "./credentials.ts";
@@ -56,7 +61,7 @@ import { setupOf } from "./setup.ts";
 import { permanentRenewalMs, renewPermanentInstances } from "./permanent-instances.ts";
 import { Rejoining, rejoiningTickMs } from "./rejoining.ts";
 import { backupTickMs, ScheduledBackups } from "./scheduled-backups.ts";
-import { WipedPeers, wipedPeersEveryMs } from "./wiped-peers.ts";
+import { NextStart, type OptionsFile } from "./next-start.ts";
 import { Garbage, garbageTickMs } from "./garbage.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 
@@ -70,6 +75,12 @@ const credentialsCheckMs = 10_000;
 
 /** How often a certificate that expires soon is logged, milliseconds. */
 const certificateWarningMs = 86_400_000;
+
+/** How often a member looks whether its data folder is still there, milliseconds. */
+const folderCheckMs = 1_000;
+
+/** How long a founder listens for an earlier cluster, milliseconds. Its members try again at least every 3 s. */
+const founderListensMs = 4_000;
 
 const cannotContinue = "This member could not continue; its log says why.";
 
@@ -88,6 +99,7 @@ export class Member {
   readonly #stopLagReports: () => void;
   readonly #peerSecret: PeerSecret | null;
   readonly #credentialFiles: CredentialFiles;
+  readonly #nextStart: NextStart;
   readonly #stopCredentialChecks: () => void;
   readonly #stopCertificateWarnings: () => void;
   #bootstrap: Bootstrap | null = null;
@@ -107,14 +119,18 @@ export class Member {
    * Opens the data folder. Rejects with a StartError when the folder, or a file that the options name, cannot
    * be used.
    */
-  static async create(config: Config, logger: Logger): Promise<Member> {
+  static async create(
+    config: Config,
+    logger: Logger,
+    optionsFile: OptionsFile | null = null,
+  ): Promise<Member> {
     const { id } = config;
     if (id === null) throw new StartError("--id is missing.");
     const secrets = config.peerSecretFile === null ? null : readPeerSecrets(config.peerSecretFile);
     const credentials = readCredentials(config, logger);
     const routes = [...nativeRoutes, ...storeEndpoints, ...(await gatewayRoutes(config))];
     const storage = await openStorage({ ...config, id });
-    return new Member({ ...config, id }, logger, storage, { secrets, ...credentials }, routes);
+    return new Member({ ...config, id }, logger, storage, { secrets, ...credentials }, routes, optionsFile);
   }
 
   private constructor(
@@ -123,6 +139,7 @@ export class Member {
     storage: OpenedStorage,
     access: Credentials & { readonly secrets: PeerSecrets | null },
     routes: readonly Route[],
+    optionsFile: OptionsFile | null,
   ) {
     this.#config = config;
     this.#logger = logger;
@@ -153,12 +170,14 @@ export class Member {
       tlsMode: config.peerTlsMode,
       logger: logger.child({ component: "transport" }),
     });
+    const probeAgain = (): void => this.#replica?.credentialsChanged();
     this.#peerSecret =
-      access.secrets && new PeerSecret(config.peerSecretFile!, access.secrets, this.#network, logger);
+      access.secrets &&
+      new PeerSecret(config.peerSecretFile!, access.secrets, this.#network, logger, probeAgain);
+    this.#nextStart = new NextStart(config, optionsFile, logger);
     const certificates = new CertificateExpiry(config, logger, this.#metrics);
     certificates.update(access);
     this.#stopCertificateWarnings = every(certificateWarningMs, () => certificates.log());
-    const wiped = new WipedPeers(config.id, this.#network);
     this.#core = new MemberCore({
       logger: logger.child({ component: "http" }),
       metrics: this.#metrics,
@@ -166,10 +185,14 @@ export class Member {
       tokens: access.tokens,
       hasRenewalRounds: config.renewalWindowMs > 0,
       tlsOptional: protocolsWithOptionalTls(config),
-      processChecks: () =>
-        [this.#rejoining, certificates, cpu, this.#backups, wiped, this.#peerSecret].flatMap(
-          (part) => part?.checks() ?? [],
-        ),
+      processChecks: () => [
+        ...[this.#rejoining, certificates, cpu, this.#backups].flatMap((part) => part?.checks() ?? []),
+        ...this.#checksOfPeers(),
+      ],
+      operatorChecks: () => [
+        ...(this.#replica === null ? [] : this.#nextStart.checks(this.#replica.status.membership)),
+        ...foreignCallChecks(config.id, this.#network.foreignCalls()),
+      ],
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
       watchLimits: { streamsMax: limits.watches, namesBytesMax: oldHeapLimitBytes() / 4 },
       presenceLimits: { sessionsMax: limits.presences },
@@ -199,14 +222,6 @@ export class Member {
       own.core.shared(LoginRenewals).renew(own),
     );
     this.#core.every("counts of requests", 1_000, ({ core }) => core.requests.age());
-    this.#core.every("search for wiped members", wipedPeersEveryMs, () =>
-      wiped.ask(this.#replica?.status.membership.members ?? []),
-    );
-    this.#core.every("proofs of the peer secret", peerSecretEveryMs, () =>
-      this.#peerSecret?.ask(
-        this.#replica?.status.membership.members.filter(({ id }) => id !== config.id) ?? [],
-      ),
-    );
     const notePreviousCas = ({ tls }: Credentials): void => {
       this.#core.endingCredentials.previousCas = previousCasIn(tls?.ca).map((ca) => ca.fingerprint256);
     };
@@ -225,6 +240,7 @@ export class Member {
       this.#core.shared(LoginExchange).setIssuers(issuers);
       if (tls !== null) this.#http.setTls(tls);
       if (peerTls !== null) this.#network.setTls(peerTls);
+      probeAgain();
     });
     this.#stopCredentialChecks = every(credentialsCheckMs, () => void this.reloadCredentials());
     this.#stopLagReports = eventLoop.onLag(0, ({ lagMs, workMs, elapsedMs }) => {
@@ -244,18 +260,21 @@ export class Member {
   async start(): Promise<Urls> {
     const { id, listen, peerListen, members, join, joinTokenFile } = this.#config;
     try {
-      const joinToken = joinTokenFile === null ? null : readJoinToken(joinTokenFile);
+      // A member that has joined needs no token, and one that waits to be replaced can do without.
+      const { identity, kept } = this.#storage;
+      const readsToken =
+        joinTokenFile !== null && identity.clusterId === null && (kept === null || existsSync(joinTokenFile));
+      const joinToken = readsToken ? readJoinToken(joinTokenFile) : null;
       const client = await openPort("--listen", listen, () => this.#http.start());
       await startGateways(this.#config, this.#core, this.#http);
       const peer = await openPort("--peer-listen", peerListen, () => this.#network.listen());
       const urls = advertisedUrls(this.#config, { client: client.port, peer: peer.port });
-      const { incarnation, clusterId } = this.#storage.identity;
+      const { incarnation, clusterId } = identity;
       this.#logger.info(
         { ...urls, version: this.#version, pid: process.pid, incarnation, clusterId },
         "started",
       );
       logRecovery(this.#storage, this.#logger);
-      const { kept } = this.#storage;
       const toJoin = join === null ? null : new JoinClient(join, joinToken);
       this.#bootstrap = new Bootstrap({
         memberId: id,
@@ -265,6 +284,9 @@ export class Member {
         join: kept === null ? toJoin : formerCluster([...kept.peers, ...members], toJoin),
         store: this.#storage,
         client: this.#network.bootstrap,
+        calls: () => this.#network.foreignCalls(),
+        // A member on loopback is for trials, which should start at once.
+        listenMs: isLoopback(hostOfUrl(urls.peerUrl)) ? 0 : founderListensMs,
         scheduler: nodeScheduler,
         drawClusterId: randomUUID,
         onState: (state) => this.#reportWaiting(state, urls),
@@ -280,7 +302,14 @@ export class Member {
 
   /** Takes over changed certificates, tokens and peer secrets now. Only connections of removed tokens end. */
   async reloadCredentials(): Promise<void> {
-    await Promise.all([this.#credentialFiles.check(), this.#peerSecret?.reload()]);
+    await Promise.all([this.#credentialFiles.check(), this.#peerSecret?.reload(), this.#nextStart.check()]);
+  }
+
+  #checksOfPeers(): readonly ReadinessCheck[] {
+    if (this.#replica === null) return [];
+    const { status, wipedPeers } = this.#replica;
+    const others = status.membership.members.filter(({ id }) => id !== status.id);
+    return [...wipedPeers.map(wipedCheck), ...(this.#peerSecret?.checks(others) ?? [])];
   }
 
   /**
@@ -350,6 +379,7 @@ export class Member {
     this.#network.start(clusterId, replica);
     replica.start();
     this.#scheduleBackups(replica);
+    this.#watchFolder(replica);
     // At once, because a member that is the only voter stands for election with its first tick.
     replica.tick();
     const stopTicks = every(tickMs, () => replica.tick());
@@ -382,6 +412,14 @@ export class Member {
       );
     }
     this.#core.refuseAll(stateDiffers());
+  }
+
+  #watchFolder(replica: Replica): void {
+    const folder = this.#storage.presence();
+    this.#core.every("check of the data folder", folderCheckMs, async () => {
+      const loss = replica.status.storageFailed ? null : await folder.loss();
+      if (loss !== null) replica.folderLost(loss);
+    });
   }
 
   #scheduleBackups(replica: Replica): void {

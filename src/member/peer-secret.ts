@@ -10,27 +10,29 @@ import type { Logger } from "../base/observability/logger.ts";
 import type { Member } from "../cluster/raft/types.ts";
 import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 
-/** How often `ask` is called, milliseconds. */
-export const peerSecretEveryMs = 2_000;
-
 export class PeerSecret {
   readonly #path: string;
   readonly #network: HttpPeerNetwork;
   readonly #logger: Logger;
+  readonly #onChange: () => void;
   #secrets: PeerSecrets;
   #text: string | null = null;
   /** The last one that was logged. */
   #refusal: string | null = null;
   #reading: Promise<void> | null = null;
-  #others: readonly Member[] = [];
-  /** From a reload until the next `ask`. */
-  #isUntried = false;
 
-  constructor(path: string, secrets: PeerSecrets, network: HttpPeerNetwork, logger: Logger) {
+  constructor(
+    path: string,
+    secrets: PeerSecrets,
+    network: HttpPeerNetwork,
+    logger: Logger,
+    onChange: () => void,
+  ) {
     this.#path = path;
     this.#secrets = secrets;
     this.#network = network;
     this.#logger = logger;
+    this.#onChange = onChange;
     network.authenticator.set(secrets);
   }
 
@@ -53,8 +55,8 @@ export class PeerSecret {
       const secrets = peerSecretsIn(text, this.#path);
       if (JSON.stringify(secrets) === JSON.stringify(this.#secrets)) return;
       this.#secrets = secrets;
-      this.#isUntried = true;
       this.#network.authenticator.set(secrets);
+      this.#onChange();
       this.#logger.info({}, "peer secret reloaded");
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
@@ -68,22 +70,9 @@ export class PeerSecret {
     this.#refusal = reason;
   }
 
-  /**
-   * A stream proves the secret only when it opens. So each other member is asked for a new proof, after a reload and
-   * during a rotation. A member that refuses the request logs a warning.
-   */
-  async ask(others: readonly Member[]): Promise<void> {
-    this.#others = others;
-    if (!this.#isUntried && this.#secrets.next === null && this.#secrets.previous === null) return;
-    this.#isUntried = false;
-    await Promise.all(others.map((member) => this.#network.bootstrap.identity(member)));
-  }
-
-  checks(): readonly ReadinessCheck[] {
+  checks(others: readonly Member[]): readonly ReadinessCheck[] {
     if (this.#secrets.previous === null) return [];
     const { authenticator } = this.#network;
-    return this.#others
-      .filter(({ id }) => !authenticator.hasMoved(id))
-      .map(({ id }) => previousSecretCheck(id));
+    return others.filter(({ id }) => !authenticator.hasMoved(id)).map(({ id }) => previousSecretCheck(id));
   }
 }

@@ -49,6 +49,8 @@ export interface CoreOptions extends OverloadOptions {
   readonly presenceLimits?: Partial<PresenceLimits>;
   /** The checks of the process around the replica, such as for a certificate that expires soon. */
   readonly processChecks?: () => readonly ReadinessCheck[];
+  /** The same for checks that `/readyz` must not show, because it needs no token. */
+  readonly operatorChecks?: () => readonly ReadinessCheck[];
 }
 
 /** For the writes that the member makes itself. */
@@ -75,6 +77,7 @@ export class MemberCore implements ServingCore {
   readonly own: Caller;
   readonly #host: CallerHost;
   readonly #processChecks: () => readonly ReadinessCheck[];
+  readonly #operatorChecks: () => readonly ReadinessCheck[];
   readonly #parts = new Map<unknown, unknown>();
   /** Null once stopped. */
   #atStop: (() => void)[] | null = [];
@@ -99,6 +102,7 @@ export class MemberCore implements ServingCore {
     this.endingCredentials = new EndingCredentials(this.clients, this.#tokens);
     this.#tokens.set(options.tokens ?? null);
     this.#processChecks = options.processChecks ?? (() => []);
+    this.#operatorChecks = options.operatorChecks ?? (() => []);
     this.#host = {
       core: this,
       pause: this.#pause,
@@ -300,7 +304,12 @@ export class MemberCore implements ServingCore {
     if (this.#running === null) return [];
     const { subscriptions } = this.#running;
     const ofNames = this.shared(WatchedNames).shares.checks(this.memberId, "watched names");
-    return [...this.#publicChecks(this.#running), ...subscriptions.checks(this.memberId), ...ofNames];
+    return [
+      ...this.#publicChecks(this.#running),
+      ...subscriptions.checks(this.memberId),
+      ...ofNames,
+      ...this.#operatorChecks(),
+    ];
   }
 
   /** Anybody can read these, so they name no token. */

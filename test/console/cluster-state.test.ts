@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import type { Cluster, ClusterMember } from "../../src/api/types.ts";
 import { forBanner, problemsOfCluster } from "../../src/console/cluster-state.ts";
-import { headline, ifStopped } from "../../src/api/diagnosis/cluster.ts";
 import { verdict, type Code } from "../../src/api/diagnosis/verdict.ts";
+import { headline } from "../../src/api/diagnosis/cluster.ts";
+import { ifStopped } from "../../src/api/diagnosis/weaknesses.ts";
 
 function member(id: string, changes: Partial<ClusterMember> = {}): ClusterMember {
   const urls = { clientUrl: `http://${id}:7401`, peerUrl: `http://${id}:7501` };
@@ -46,8 +47,8 @@ test("with one member down, the next one stops writes", () => {
   ]);
   expect(headline(weak, problems)).toBe("One more failure stops writes");
   expect(members.slice(0, 2).map((one) => ifStopped(one, weak))).toEqual([
-    "Writes stop until it is back.",
-    "Writes stop until it is back.",
+    "Writes may stop until it is back: n3 does not respond.",
+    "Writes may stop until it is back: n3 does not respond.",
   ]);
 });
 

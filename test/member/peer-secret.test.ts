@@ -1,8 +1,7 @@
 import { rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { peerSecretsIn } from "../../src/base/config/read-file.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
-import type { Member } from "../../src/cluster/raft/types.ts";
 import type { HttpPeerNetwork } from "../../src/cluster/transport/http-peer-network.ts";
 import { PeerSecret } from "../../src/member/peer-secret.ts";
 import { folderWith } from "../agent/folder.ts";
@@ -10,10 +9,9 @@ import { folderWith } from "../agent/folder.ts";
 function watchedSecret() {
   const secret = "s".repeat(32);
   const path = `${folderWith({ secret })}/secret`;
-  const [used, errors, asked] = [[] as unknown[], [] as string[], [] as string[]];
+  const [used, errors, changed] = [[] as unknown[], [] as string[], vi.fn<() => void>()];
   const network = {
     authenticator: { set: (secrets: unknown) => used.push(secrets) },
-    bootstrap: { identity: ({ id }: Member) => asked.push(id) },
   };
   const logger = { ...silentLogger, error: (_: object, message: string) => void errors.push(message) };
   const file = new PeerSecret(
@@ -21,8 +19,9 @@ function watchedSecret() {
     peerSecretsIn(secret, path),
     network as unknown as HttpPeerNetwork,
     logger,
+    changed,
   );
-  return { secret, path, file, used, errors, asked };
+  return { secret, path, file, used, errors, changed };
 }
 
 test("a peer secret that cannot be read is logged once, and one that was deleted is not", async () => {
@@ -50,16 +49,12 @@ test("a peer secret that becomes unreadable a second time is logged again", asyn
   }
 });
 
-test.each([
-  ["once after a reload", "n".repeat(32), ["n2"]],
-  ["each time during a rotation", `${"s".repeat(32)}\nnext=${"n".repeat(32)}`, ["n2", "n2"]],
-])("the peer secret is tried on the other members %s, and not at rest", async (_, text, expected) => {
-  const { path, file, asked } = watchedSecret();
-  const others = [{ id: "n2" } as Member];
-  await file.ask(others);
-  writeFileSync(path, text);
+test("a new peer secret is tried on the other members at once, and an unchanged one is not", async () => {
+  const { path, file, changed } = watchedSecret();
   await file.reload();
-  await file.ask(others);
-  await file.ask(others);
-  expect(asked).toEqual(expected);
+  expect(changed).not.toHaveBeenCalled();
+  writeFileSync(path, "n".repeat(32));
+  await file.reload();
+  await file.reload();
+  expect(changed).toHaveBeenCalledOnce();
 });

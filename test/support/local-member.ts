@@ -281,6 +281,7 @@ export class LocalMember implements RegistryMember {
       revision: this.registry.revision,
       quorum: 2,
       failuresTolerated: 1,
+      weaknesses: [],
       health: new Map([[this.id, { writeMs: 0.4, lagMs: 0 }]]),
       peers: [
         {

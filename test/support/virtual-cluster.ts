@@ -259,6 +259,11 @@ export class VirtualCluster {
       setPeers: () => {},
       fetchSnapshot: (from, meta, onChunk, done) =>
         this.#fetch(process, () => handlerOf(from), meta, onChunk, done),
+      probe: ({ id }, done) =>
+        process.after(2 * this.#latencyMs, () => {
+          const works = handlerOf(id) !== null && this.canDial(id, self);
+          done(works ? null : { cause: "connection", detail: "connection refused" });
+        }),
       connection: (id) => {
         const peer = handlerOf(id);
         const commandVersion = peer?.commandVersions.known ?? null;

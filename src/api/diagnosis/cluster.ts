@@ -13,6 +13,13 @@ import { onPeerTls } from "./peer-tls.ts";
 import { fasterDisk, moreCpu, onSpeed } from "./speed.ts";
 import { adviceOnDifference } from "./states.ts";
 import { verdict, needsAttention, type Code, type Verdict } from "./verdict.ts";
+import {
+  isToleranceUnknown,
+  onConnections,
+  onTolerance,
+  toleranceInWords,
+  weaknessesOf,
+} from "./weaknesses.ts";
 
 /** One address, and the response from there. */
 export type View =
@@ -53,20 +60,23 @@ const clocksDifferMs = 5_000;
 export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
   if (cluster === null)
     return [nobodyResponds(views.flatMap((view) => (view.cluster === null ? [view] : [])))];
+  const own = views.flatMap((view) => (view.cluster?.clusterId === cluster.clusterId ? [view.cluster] : []));
+  // A member that is cut off is the only one that knows why its own connections fail.
+  const weaknesses = [cluster, ...own.filter(({ leader }) => leader === null)].flatMap(weaknessesOf);
+  const ofMembers = cluster.members.flatMap((member) => onMember(member, views, cluster));
+  const absent = ofMembers.flatMap(({ member, state }) =>
+    state === "down" || state === "no answer" || state === "not ready" ? (member ?? []) : [],
+  );
   const verdicts = [
-    ...(cluster.leader === null ? [noLeader(views, cluster)] : fewVoters(views, cluster)),
+    ...(cluster.leader === null ? [noLeader(views, cluster)] : onTolerance(cluster, own)),
     ...onHolds(cluster),
-    ...cluster.members.flatMap((member) => onMember(member, views, cluster)),
+    ...onConnections(weaknesses, absent),
+    ...ofMembers,
     ...otherClusters(views, cluster),
     ...differentClocks(views),
     ...differentVersions(cluster),
     ...onTokensOff(views, cluster),
-    ...onPeerTls(
-      cluster,
-      views.flatMap((view) =>
-        view.cluster !== null && view.cluster.clusterId === cluster.clusterId ? [view.cluster] : [],
-      ),
-    ),
+    ...onPeerTls(cluster, own),
   ];
   // It has exited on purpose, and starting it again does not help.
   const isExplained = ({ code, member }: Verdict): boolean =>
@@ -96,7 +106,8 @@ function withoutLeader(cluster: Cluster, staleMs: number): readonly Verdict[] {
   const voters = members.filter(({ voter }) => voter);
   const reached = voters.filter(({ reachable }) => reachable).length;
   const age = ageInWords(staleMs);
-  const own = onChecks(member, cluster, cluster);
+  const down = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
+  const own = [...onChecks(member, cluster, cluster), ...onConnections(weaknessesOf(cluster), down)];
   if (reached >= quorum) {
     // An election takes about a second, and is nothing to report.
     if (!isCutOff(staleMs)) return own;
@@ -132,7 +143,7 @@ function noLeader(views: readonly View[], cluster: Cluster): Verdict {
   const voters = members.filter(({ voter }) => voter);
   const isOutside = isFromOutside(views, cluster);
   const silent = voters
-    .filter((member) => viewOf(member, views)?.cluster == null && !(isOutside && member.reachable))
+    .filter((member) => viewOf(member, views, cluster)?.cluster == null && !(isOutside && member.reachable))
     .map(({ id }) => id);
   const responding = voters.length - silent.length;
   const problem = `There is no leader: nothing can be registered or changed, and reads are stale. ${responding} of ${voters.length} voters can be reached, and ${quorum} are needed.`;
@@ -197,41 +208,11 @@ function checkNetwork(voters: readonly ClusterMember[]): string {
   return `An election takes a few seconds. If it lasts longer, the members do not reach each other: check the network between ${voters.map(({ peerUrl }) => peerUrl).join(", ")}.`;
 }
 
-/** A cluster that cannot lose a voter though all are there, because it is small, is as its operator wants it. */
-function fewVoters(views: readonly View[], { members, quorum }: Cluster): readonly Verdict[] {
-  const voters = members.filter(({ voter }) => voter);
-  const missing = voters.filter((member) => !confirmsWrites(member, viewOf(member, views)));
-  const left = voters.length - missing.length;
-  if (missing.length === 0 || left > quorum) return [];
-  const names = inList(missing.map(({ id }) => id));
-  const count = `${left} of ${voters.length} voters can confirm a write, and ${quorum} are needed.`;
-  if (left < quorum)
-    return [
-      verdict("no_quorum", {
-        problem: `Nothing can be registered or changed: ${count}`,
-        advice: `Bring back ${names}. To watch them return: ${rollcall} status -w`,
-      }),
-    ];
-  return [
-    verdict("one_failure_left", {
-      problem: `One more failure stops all writes: ${count}`,
-      advice: `Bring back ${names} before you stop any other member. To watch it return: ${rollcall} status -w`,
-    }),
-  ];
-}
-
-/** Whether it follows the leader, and its disk and its vote count. */
-function confirmsWrites({ reachable, role }: ClusterMember, view: View | undefined): boolean {
-  const own = view?.cluster ?? null;
-  const isFollowing = reachable || (own !== null && own.leader !== null);
-  const isHindered =
-    own?.checks?.some(({ name, ok }) => !ok && (name === "disk" || name === "vote")) === true;
-  return isFollowing && !isHindered && role !== "recovering";
-}
-
 function onMember(member: ClusterMember, views: readonly View[], cluster: Cluster): readonly Verdict[] {
-  const view = viewOf(member, views);
+  const view = viewOf(member, views, cluster);
   if (view === undefined) return [];
+  const other = otherClusterOf(member, view, cluster);
+  if (other !== null) return [twoClusters(member, other, cluster)];
   const measured = [...onProgress(member, cluster), ...onSpeed(member)];
   if (view.cluster === null) {
     const silence = onSilence(member, view, cluster, isFromOutside(views, cluster));
@@ -239,18 +220,65 @@ function onMember(member: ClusterMember, views: readonly View[], cluster: Cluste
     return [silence, ...(view.kind === "silent" ? onSpeed(member) : [])];
   }
   const { id, peerUrl } = member;
+  const own = onChecks(id, view.cluster, cluster);
+  // A member that has left for a reason of its own follows no leader either.
+  const hasOwnReason = view.cluster.checks?.some(({ name, ok }) => !ok && ownReasons.includes(name)) === true;
   if (cluster.leader !== null && view.cluster.leader === null && isCutOff(view.staleMs)) {
+    if (hasOwnReason) return own.filter(({ code }) => code !== "member_cut_off");
     return [
       verdict("member_cut_off", {
         member: id,
         state: "cut off",
         problem: `${id} is cut off from the other members: its data is ${ageInWords(view.staleMs)}, and it takes no writes.`,
-        advice: `Check the network between ${peerUrl} and the other members. Clients that know only ${id} need the other members' addresses too.`,
+        advice: `${knownCause(id, cluster) ?? `Check the network between ${peerUrl} and the other members.`} Clients that know only ${id} need the other members' addresses too.`,
       }),
+      ...own.filter(({ state }) => state === undefined),
     ];
   }
-  const own = onChecks(id, view.cluster, cluster);
   return [...own, ...measured.filter(({ code }) => !own.some((one) => one.code === code))];
+}
+
+/** The checks that explain by themselves why a member takes no part. */
+const ownReasons = ["disk", "state", "member"];
+
+/** The advice on a connection of this member that fails for another reason than the network. */
+function knownCause(id: string, cluster: Cluster): string | undefined {
+  const found = weaknessesOf(cluster).filter(
+    ({ member, peer, cause }) => (member === id || peer === id) && cause !== "connection",
+  );
+  return onConnections(found, [])[0]?.advice;
+}
+
+/** Names the other cluster to which the process at this member's address belongs; null if it belongs to this one. */
+function otherClusterOf({ id }: ClusterMember, { cluster: own }: View, cluster: Cluster): string | null {
+  if (own?.member === id && own.clusterId !== cluster.clusterId) return `the cluster ${own.clusterId}`;
+  const isForeign = weaknessesOf(cluster).some(({ peer, cause }) => peer === id && cause === "cluster");
+  return isForeign ? "another cluster" : null;
+}
+
+function twoClusters({ id, clientUrl }: ClusterMember, other: string, cluster: Cluster): Verdict {
+  const here = cluster.members.find((one) => one.id === cluster.member)?.clientUrl;
+  return verdict("two_clusters", {
+    member: id,
+    state: "other cluster",
+    problem: `There are two clusters: ${id} is a member of the cluster ${cluster.clusterId}, but the process at ${clientUrl} serves ${other}. Neither gets the writes of the other.`,
+    advice: `Compare them with ${rollcall} services --server ${here}, and with --server ${clientUrl}. ${keepOneCluster(id)} --server ${here}`,
+  });
+}
+
+function keepOneCluster(id: string): string {
+  return `The older one usually has your data. To give up the cluster of ${id}, stop ${id}, move its data folder aside, list all members in its --members, and start it. Then: ${rollcall} members replace ${id}`;
+}
+
+/** What a member of one cluster says when the members of another one call it as theirs. */
+export function foreignCallChecks(
+  id: string,
+  calls: readonly { readonly from: string; readonly incarnation: string | null }[],
+): readonly ReadinessCheck[] {
+  const callers = new Set(calls.filter(({ incarnation }) => incarnation !== null).map(({ from }) => from));
+  if (callers.size === 0) return [];
+  const detail = `there are two clusters: ${id} is also called as a member of another cluster, by ${inList([...callers].toSorted())}`;
+  return [{ name: "cluster", ok: true, detail, code: "two_clusters", member: id }];
 }
 
 /** The problem of a member that did not describe the cluster. */
@@ -339,9 +367,11 @@ export function onCheck(id: string, check: ReadinessCheck, platform?: Cluster["p
   const advice =
     code === "state_differs"
       ? adviceOnDifference(ok ? member : id)
-      : isSandboxed
-        ? allowFolder
-        : (adviceOn[code] ?? `The log of ${member ?? id} says more.`);
+      : code === "two_clusters"
+        ? `If the callers are left over from before a restore, stop them. Otherwise ask them: ${rollcall} doctor --server URL. ${keepOneCluster(id)} --server URL`
+        : isSandboxed
+          ? allowFolder
+          : (adviceOn[code] ?? `The log of ${member ?? id} says more.`);
   // A member that is ready may warn of another one's disk.
   if (ok)
     return verdict(code, { ...(member !== undefined && { member }), problem: sentence(detail), advice });
@@ -380,6 +410,9 @@ const adviceOn: Partial<Record<Code, string>> = {
   watches_low: `Look for a program that opens watches and never closes them: ${rollcall} clients. Or raise --watches-max.`,
   backup_overdue:
     "Check that its --backup-dir is writable and has free space. A member without a leader writes no backups. It retries by itself.",
+  start_fails:
+    "Correct the file before any member restarts. The member looks again within 10 s, or at SIGHUP.",
+  would_found_cluster: `List all members in its --members, with their peer URLs: ${rollcall} members -o wide. In a config file, that needs no restart.`,
   peer_secret_ends:
     "Make the new secret the first line of its --peer-secret-file. Until then, keep the line previous= at the other members.",
   certificate_expires: `${newCertificate} Once it has expired or its CA is removed, clients and other members refuse the connection.`,
@@ -389,12 +422,16 @@ function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 }
 
-function onProgress(
-  { id, role, appliedIndex }: ClusterMember,
-  { commitIndex, leader }: Cluster,
-): readonly Verdict[] {
+function onProgress({ id, role, appliedIndex }: ClusterMember, cluster: Cluster): readonly Verdict[] {
+  const { commitIndex, leader } = cluster;
   const behind = commitIndex - (appliedIndex ?? commitIndex);
-  if (leader === null || behind <= entriesBehind) return [];
+  if (leader === null) return [];
+  if (behind <= entriesBehind) {
+    const stuck = weaknessesOf(cluster).find(({ member, cause }) => member === id && cause === "behind");
+    if (stuck === undefined) return [];
+    const advice = `Check its disk, and whether large packets reach it from ${leader}: a wrong MTU lets only heartbeats pass. To watch it: ${rollcall} status -w`;
+    return [verdict("member_behind", { member: id, state: "behind", problem: `${stuck.detail}.`, advice })];
+  }
   const learner = role === "learner" ? " It can become a voter when it has caught up." : "";
   return [
     verdict("member_behind", {
@@ -406,9 +443,10 @@ function onProgress(
   ];
 }
 
-function otherClusters(views: readonly View[], { clusterId }: Cluster): readonly Verdict[] {
+/** Those that have nothing to do with this one. */
+function otherClusters(views: readonly View[], { clusterId, members }: Cluster): readonly Verdict[] {
   return views.flatMap(({ url, cluster }) =>
-    cluster === null || cluster.clusterId === clusterId
+    cluster === null || cluster.clusterId === clusterId || members.some((one) => isAt(one, cluster))
       ? []
       : [
           verdict("other_cluster", {
@@ -450,9 +488,17 @@ function differentVersions({ members }: Cluster): readonly Verdict[] {
   ];
 }
 
-/** The response of this member, found by its name or else by its address. */
-function viewOf({ id, clientUrl }: ClusterMember, views: readonly View[]): View | undefined {
-  return views.find(({ cluster }) => cluster?.member === id) ?? views.find(({ url }) => url === clientUrl);
+/** Whether this response comes from the address of the member. */
+function isAt({ id, peerUrl }: ClusterMember, { member, members }: Cluster): boolean {
+  return member === id && members.some((one) => one.id === id && one.peerUrl === peerUrl);
+}
+
+/** The response of this member, found by its name or else by its address. Another cluster may use the same names. */
+function viewOf(member: ClusterMember, views: readonly View[], { clusterId }: Cluster): View | undefined {
+  return (
+    views.find(({ cluster }) => cluster?.member === member.id && cluster.clusterId === clusterId) ??
+    views.find(({ url }) => url === member.clientUrl)
+  );
 }
 
 function inList(names: readonly string[]): string {
@@ -480,27 +526,5 @@ export function headline(cluster: Cluster, verdicts: readonly Verdict[]): string
   if (lost !== undefined) return `${lost} does not answer`;
   const words = toleranceInWords(cluster, verdicts);
   const sentence = words.charAt(0).toUpperCase() + words.slice(1);
-  return verdicts.some(needsAttention) ? sentence : `Healthy. ${sentence}`;
-}
-
-/** How many more members the cluster can lose. */
-export function toleranceInWords(
-  { leader, members, failuresTolerated }: Cluster,
-  verdicts: readonly Verdict[],
-): string {
-  const has = (code: Code): boolean => verdicts.some((one) => one.code === code);
-  if (leader === null) return "no writes until a majority of the voters agrees on a leader";
-  if (has("no_quorum")) return "no writes until more voters are back";
-  if (members.filter(({ voter }) => voter).length === 1) return "a single voter, so no fault tolerance";
-  if (failuresTolerated === 0 || has("one_failure_left")) return "one more failure stops writes";
-  return `tolerates ${counted(failuresTolerated, "failure")}`;
-}
-
-/** What happens when the process of this member is stopped now, for example for an upgrade. */
-export function ifStopped({ id, voter }: ClusterMember, { members, quorum, leader }: Cluster): string {
-  if (!voter) return "Nothing changes: it does not vote.";
-  const others = members.filter((one) => one.voter && one.id !== id && confirmsWrites(one, undefined)).length;
-  if (others < quorum) return "Writes stop until it is back.";
-  const handover = id === leader ? "Another member becomes leader. " : "";
-  return `${handover}Writes go on${others === quorum ? "; until it is back, one more failure stops them" : ""}.`;
+  return verdicts.some(needsAttention) || isToleranceUnknown(cluster) ? sentence : `Healthy. ${sentence}`;
 }

@@ -239,3 +239,15 @@ export function previousSecretCheck(id: string): ReadinessCheck {
   const detail = `the member ${id} has not shown the new peer secret yet`;
   return { name: "peer_secret", ok: true, detail, code: "peer_secret_ends", member: id };
 }
+
+/** `reason`: sentences that name the file. */
+export function startFailsCheck(id: string, reason: string): ReadinessCheck {
+  const detail = `the next start of ${id} will fail. ${reason.replace(/[.?]$/, "")}`;
+  return { name: "next_start", ok: true, detail, code: "start_fails", member: id };
+}
+
+/** `listed`: the members in its `--members`. */
+export function foundingCheck(id: string, listed: readonly string[]): ReadinessCheck {
+  const detail = `the options of ${id} list only ${listed.join(" and ")} in --members, so with an empty data folder it could create a second cluster`;
+  return { name: "founder", ok: true, detail, code: "would_found_cluster", member: id };
+}

@@ -18,6 +18,7 @@ export const codes = {
   no_quorum: "critical",
   one_failure_left: "critical",
   state_differs: "critical",
+  two_clusters: "critical",
   expiry_held: "warning",
   holds_off: "info",
   versions_differ: "info",
@@ -42,6 +43,10 @@ export const codes = {
   member_not_ready: "warning",
   member_behind: "warning",
   member_slow: "warning",
+  member_cloned: "critical",
+  peer_unreachable: "warning",
+  start_fails: "warning",
+  would_found_cluster: "warning",
   member_not_reached: "info",
   member_not_trusted: "warning",
   certificate_expires: "warning",
@@ -101,6 +106,8 @@ export type MemberState =
   | "down"
   | "not ready"
   | "behind"
+  | "cloned"
+  | "other cluster"
   | "slow";
 
 export function verdict(code: Code, about: Omit<Verdict, "code" | "severity">): Verdict {

@@ -2,12 +2,13 @@
 
 /** The machine is there, and no process listens. */
 export const connectionRefused = "connection refused";
+export const closedByOtherSide = "closed by the other side";
 export const unknownAuthority = "its certificate is signed by an unknown CA";
 
 const reasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: connectionRefused,
-  ECONNRESET: "closed by the other side",
-  EPIPE: "closed by the other side",
+  ECONNRESET: closedByOtherSide,
+  EPIPE: closedByOtherSide,
   ENOTFOUND: "its host name cannot be resolved",
   EAI_AGAIN: "its host name cannot be resolved",
   EHOSTUNREACH: "no route to that host",

@@ -13,6 +13,7 @@ import { withServices } from "../../api/diagnosis/holds.ts";
 import { isStopped, titleOf } from "../../api/diagnosis/service.ts";
 import { requestsInWords } from "../../api/diagnosis/speed.ts";
 import { counted } from "../../base/lib/in-words.ts";
+import { isToleranceUnknown, unconfirmedInWords } from "../../api/diagnosis/weaknesses.ts";
 import type { Command } from "commander";
 import type { Api } from "../api.ts";
 import { contextOf } from "../context.ts";
@@ -105,7 +106,10 @@ export function define(command: Command): void {
       ? connection.servers[0]
       : cluster.members.find(({ id }) => id === cluster.member)?.clientUrl;
     const { remarks, notCompared } = comparison;
-    const hasReservations = [notAsked, splits, remarks, notCompared, unsure].some(({ length }) => length > 0);
+    const unconfirmed = isToleranceUnknown(cluster) ? unconfirmedInWords(cluster) : "";
+    const hasReservations = [notAsked, splits, remarks, notCompared, unsure, unconfirmed].some(
+      ({ length }) => length > 0,
+    );
     const text =
       problems.length === 0
         ? `${looked} ${hasReservations ? "Found no problem." : "All is well."}`
@@ -114,6 +118,7 @@ export function define(command: Command): void {
       text,
       ...remarks.map((one) => `Remark: ${explained(one, consoleUrl)}`),
       notCompared.join("\n"),
+      unconfirmed,
       notAskedInWords(notAsked, cluster),
       services.length > lookedAtMax
         ? `Overrides and traffic splits were checked for ${lookedAtMax} of the services.`

@@ -1,5 +1,5 @@
 import type { Cluster, ServiceJson } from "../../api/types.ts";
-import { toleranceInWords } from "../../api/diagnosis/cluster.ts";
+import { toleranceInWords } from "../../api/diagnosis/weaknesses.ts";
 import { withServices } from "../../api/diagnosis/holds.ts";
 import { worstFirst, type Verdict } from "../../api/diagnosis/verdict.ts";
 import { counted } from "../../base/lib/in-words.ts";

@@ -2,7 +2,7 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
 import { duration } from "../arguments.ts";
-import { conditionArgument, find, type Condition } from "../condition.ts";
+import { addConditionArguments, conditions, find, type Condition } from "../condition.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
@@ -12,10 +12,9 @@ const waitMsDefault = 60_000;
 const attemptMsMin = 500;
 
 export function define(command: Command): void {
-  command
-    .addArgument(conditionArgument())
+  addConditionArguments(command)
     .option("--for <time>", "how long to wait (default: --timeout if it is given, otherwise 60s)", duration)
-    .action(async (condition: Condition, options: { readonly for?: number }) => {
+    .action(async (condition: Condition, member: string | undefined, options: { readonly for?: number }) => {
       const { connection, printDone } = contextOf(command);
       // ROLLCALL_TIMEOUT does not count: it is set for other commands.
       const isTimeoutTyped = command.getOptionValueSourceWithGlobals("timeout") === "cli";
@@ -25,10 +24,10 @@ export function define(command: Command): void {
         // A member that hangs must not prolong the wait.
         const leftMs = Math.max(attemptMsMin, Math.ceil(deadline - performance.now()));
         const timeoutMs = Math.min(connection.timeoutMs, leftMs);
-        const { isMet, words } = await find({ ...connection, timeoutMs }, condition);
+        const { isMet, words } = await find({ ...connection, timeoutMs }, condition, member);
         if (isMet) return printDone(words, { ok: true });
         if (performance.now() >= deadline) {
-          const what = condition === "ready" ? "Not ready" : "No leader";
+          const what = conditions[condition];
           throw new CommandFailure(exitCodes.unavailable, `${what} after ${timeInWords(waitMs)}. ${words}`);
         }
         await sleep(pollMs);

@@ -7,6 +7,7 @@
  */
 
 import type { MemberHealth } from "../../api/diagnosis/member.ts";
+import type { ConnectionCause, Weakness } from "../../api/diagnosis/tolerance.ts";
 import type { endingReasons } from "../../base/lib/ending-reasons.ts";
 import type { MemoryUse } from "../../api/diagnosis/capacity.ts";
 import type { Message } from "../raft/messages.ts";
@@ -26,6 +27,8 @@ import type {
 import type { CommandResult } from "../../state/machine/commands.ts";
 import type { StateRecord } from "../../state/common/record-format.ts";
 import type { StateChanges } from "../../state/common/records.ts";
+
+export { weaknessCauses, type Weakness } from "../../api/diagnosis/tolerance.ts";
 
 /**
  * `full`: no free disk space. `shortage`: the system was short of file descriptors or memory. After both
@@ -133,6 +136,8 @@ export interface MemberReport {
   readonly health?: MemberHealth | undefined;
   /** The voters that it cannot dial. */
   readonly unreached?: readonly NodeId[] | undefined;
+  /** Its own, and those of its new connections to the others. */
+  readonly weaknesses?: readonly Weakness[] | undefined;
 }
 
 /** How a member talks to the others. */
@@ -186,13 +191,18 @@ export type PeerResponse =
       readonly kind: "rejected";
       readonly reason: RejectReason | "expired" | "malformed";
       readonly leader: NodeId | null;
-      /** For `noQuorumAnswers`: the voters that would remain and do not respond. */
+      /** For `noQuorumAnswers`: the voters that would remain and do not count. */
       readonly silent?: readonly NodeId[];
     }
   /** It may still take effect. */
   | { readonly kind: "unknown" }
   | { readonly kind: "done"; readonly index: Index }
-  | { readonly kind: "clusterStatus"; readonly members: readonly PeerView[] }
+  | {
+      readonly kind: "clusterStatus";
+      readonly members: readonly PeerView[];
+      /** Absent from a leader of a release before 1.3. */
+      readonly weaknesses?: readonly Weakness[];
+    }
   | { readonly kind: "watches"; readonly reached: boolean }
   | ({ readonly kind: "clients" } & ClientsReport)
   /** Null from a member that has just restarted. */
@@ -327,8 +337,16 @@ export interface PeerNetwork {
     done: (failure: { readonly message: string } | null) => void,
   ): void;
   connection(id: NodeId): PeerConnection;
+  /** Tries a new connection, with a new lookup, a new TLS session and the present secret. `failure`: null if it works. */
+  probe(member: Member, done: (failure: ProbeFailure | null) => void): void;
   /** A simulated network has no TLS. */
   tlsReport?(): PeerTlsReport;
+}
+
+export interface ProbeFailure {
+  readonly cause: ConnectionCause;
+  /** For the operator, without a full stop. */
+  readonly detail: string;
 }
 
 /** The connection to a peer, and the versions that the peer runs. */

@@ -1,6 +1,7 @@
 /** A running member, as the HTTP API and the other protocols see it. `Replica` implements it. */
 
 import type { DownReason } from "../../api/diagnosis/member.ts";
+import type { Weakness } from "../../api/diagnosis/tolerance.ts";
 import type { ReadinessCheck } from "../../api/types.ts";
 import type { RaftStatus } from "../raft/io.ts";
 import { stalenessUnknownMs } from "../raft/staleness.ts";
@@ -77,6 +78,8 @@ export interface ClusterPicture {
   readonly revision: number;
   readonly quorum: number;
   readonly failuresTolerated: number;
+  /** Why the cluster tolerates fewer failures than its size allows. */
+  readonly weaknesses: readonly Weakness[];
   readonly peers: readonly PeerView[];
   /** The health reports of the members, by id. */
   readonly health: ReadonlyMap<NodeId, Pick<MemberReport, "writeMs" | "lagMs" | "peerTls">>;

@@ -9,6 +9,7 @@
 
 import type { ReadinessCheck } from "../../api/types.ts";
 import { readinessChecks, type DownReason } from "../../api/diagnosis/member.ts";
+import { failuresTolerated } from "../../api/diagnosis/tolerance.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Effect, MembershipChange, RaftEvent, RaftStatus } from "../raft/io.ts";
 import type { Message } from "../raft/messages.ts";
@@ -41,6 +42,7 @@ import { DiskSpace } from "./leadership/disk-space.ts";
 import { Health } from "./leadership/health.ts";
 import { Measurements } from "./leadership/measurements.ts";
 import { isHashCheap, StateHashes } from "./leadership/state-hashes.ts";
+import { Weaknesses } from "./leadership/weaknesses.ts";
 import type {
   ClusterPicture,
   MembershipRequest,
@@ -57,7 +59,6 @@ import type {
   PeerHandler,
   PeerResponse,
   PeerRequest,
-  PeerView,
   ServingReport,
 } from "./ports.ts";
 import { Reads } from "./reads.ts";
@@ -99,12 +100,12 @@ export class Replica implements RegistryMember, PeerHandler {
   readonly #measurements: Measurements;
   readonly #stateHashes: StateHashes;
   readonly #health: Health;
+  readonly #weaknesses: Weaknesses;
   readonly #ownAddresses: OwnAddresses;
   readonly #upgrades: Upgrades;
   readonly #upgradeWrites: UpgradeWrites;
   readonly #watches: ClusterWatchProgress;
   readonly #clients: ClusterClients;
-  #isStopping = false;
   #hasFailed = false;
 
   constructor(options: ReplicaOptions, { boot, registry, base }: ReplicaState) {
@@ -133,7 +134,17 @@ export class Replica implements RegistryMember, PeerHandler {
       snapshotWriter,
     );
     this.capacity = new Capacity(options, driver, applier, this.#snapshotInstallation);
-    this.#health = new Health(options, driver, applier, measurements, diskSpace, this.capacity, stateHashes);
+    this.#weaknesses = new Weaknesses(options, driver, persistQueue, measurements, stateHashes);
+    this.#health = new Health(
+      options,
+      driver,
+      applier,
+      measurements,
+      diskSpace,
+      this.capacity,
+      stateHashes,
+      this.#weaknesses,
+    );
     this.#upgrades = new Upgrades(options, driver, applier, proposals);
     this.writes = new Writes(
       options,
@@ -148,7 +159,7 @@ export class Replica implements RegistryMember, PeerHandler {
     const ownTrouble = new OwnTrouble(driver, applier, this.#health, this.writes);
     this.#expiry = new Expiry(options, driver, applier, proposals, ownTrouble);
     this.reads = new Reads(options, driver, applier);
-    this.admin = new Admin(options, driver, proposals, this.#health);
+    this.admin = new Admin(options, driver, proposals, this.#health, this.#weaknesses);
     this.#ownAddresses = new OwnAddresses(options, driver, this.admin);
     this.#upgradeWrites = new UpgradeWrites(driver, applier, this.writes);
     this.#watches = new ClusterWatchProgress(options, driver);
@@ -174,11 +185,29 @@ export class Replica implements RegistryMember, PeerHandler {
     this.#ownAddresses.tick();
     this.#upgradeWrites.tick();
     this.capacity.measure();
+    for (const id of this.#weaknesses.tick()) this.#health.askForWeaknesses(id);
+  }
+
+  /** This member has read a new certificate or secret, which the others may refuse. */
+  credentialsChanged(): void {
+    this.#weaknesses.probes.repeatNow();
+  }
+
+  /** The data folder is gone. From now on this member acknowledges nothing. */
+  folderLost(message: string): void {
+    this.#driver.storageFailed("log", { kind: "failed", message });
+  }
+
+  /** The members whose address leads to a process with a new data folder. */
+  get wipedPeers(): readonly NodeId[] {
+    return this.#weaknesses.probes.weaknesses.flatMap(({ peer, cause }) =>
+      cause === "wiped" ? (peer ?? []) : [],
+    );
   }
 
   /** The first step of a graceful stop: reports not ready and lets another member lead, but still serves. */
   beginStop(done: () => void): void {
-    this.#isStopping = true;
+    this.#weaknesses.isStopping = true;
     this.admin.resign(done);
   }
 
@@ -388,7 +417,7 @@ export class Replica implements RegistryMember, PeerHandler {
       diskPendingMs: ports.log.oldestPendingMs(ports.clock.monotonicMs()),
       recentLagMs: this.#measurements.recentLagMs,
       diskStallMs: settings.diskStallMs,
-      stopping: this.#isStopping,
+      stopping: this.#weaknesses.isStopping,
       downReason: this.downReason(),
     });
     return [...checks, ...this.capacity.checks(), ...this.#stateHashes.checks()];
@@ -467,10 +496,11 @@ export class Replica implements RegistryMember, PeerHandler {
   }
 
   async cluster(): Promise<ClusterPicture> {
-    const peers = await new Promise<readonly PeerView[]>((resolve) => this.admin.clusterStatus(resolve));
+    const { peers, weaknesses } = await new Promise<Pick<ClusterPicture, "peers" | "weaknesses">>((resolve) =>
+      this.admin.clusterStatus((peers, _isFromLeader, weaknesses) => resolve({ peers, weaknesses })),
+    );
     const { status: raft, clusterId, id: member } = this;
     const { voters, members } = raft.membership;
-    const reachable = new Set(peers.filter((peer) => peer.reachable).map((peer) => peer.id));
     return {
       clusterId,
       member,
@@ -478,7 +508,8 @@ export class Replica implements RegistryMember, PeerHandler {
       members,
       revision: this.registry.revision,
       quorum: quorumSize(voters.length),
-      failuresTolerated: failuresTolerated(raft.membership, reachable),
+      failuresTolerated: failuresTolerated(raft.membership, weaknesses),
+      weaknesses,
       peers,
       health: this.#health.reports,
     };
@@ -603,13 +634,6 @@ export class Replica implements RegistryMember, PeerHandler {
     if (this.#stateHashes.isWrong) return done(undefined);
     this.#snapshotOffers.read(id, position, done);
   }
-}
-
-/** How many more members may fail before writes stop. In a joint membership the weaker half decides. */
-export function failuresTolerated(membership: Membership, reachable: ReadonlySet<NodeId>): number {
-  const halves = [membership.voters, membership.outgoing].filter((half) => half.length > 0);
-  const spare = halves.map((half) => half.filter((id) => reachable.has(id)).length - quorumSize(half.length));
-  return Math.max(0, Math.min(...spare));
 }
 
 export function stateDiffers(): RollcallError {

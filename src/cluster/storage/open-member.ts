@@ -10,6 +10,7 @@ import { nodeClock, nodeScheduler } from "../runtime/node-runtime.ts";
 import { type Disk, DiskError } from "./disk/disk.ts";
 import { makeDurablePath } from "./disk/durable-path.ts";
 import { type FolderLock, lockFolder } from "./disk/folder-lock.ts";
+import { FolderPresence } from "./disk/folder-presence.ts";
 import { NodeDisk } from "./disk/node-disk.ts";
 import type { Identity } from "./identity.ts";
 import { openStorage, type Storage, type StorageReport } from "./open-storage.ts";
@@ -17,6 +18,7 @@ import { StorageRefusal } from "./refusal.ts";
 import { LevelStores } from "./snapshot/level-stores.ts";
 import { promiseOf } from "./steps.ts";
 import { defaultWalLimits, type WalLimits } from "./wal/write-ahead-log.ts";
+import { watermarkPath } from "./watermark.ts";
 import { keptStateIn, setWrongStateAside, type KeptState } from "./wrong-state.ts";
 
 /** A restore onto a volume writes into this subfolder, and removes it last. */
@@ -55,7 +57,7 @@ export async function openMemberStorage(options: OpenMemberOptions): Promise<Ope
       }),
     );
     const kept = storage.identity.clusterId === null ? keptStateIn(dir) : null;
-    return new OpenedStorage(storage, lock, performance.now() - startedMs, kept);
+    return new OpenedStorage(dir, storage, lock, performance.now() - startedMs, kept);
   } catch (error) {
     await lock.release();
     if (!(error instanceof DiskError)) throw error;
@@ -68,10 +70,12 @@ export class OpenedStorage {
   readonly report: StorageReport & { readonly tookMs: number };
   /** Set if the member begins empty because its state was wrong. It has to be replaced. */
   readonly kept: KeptState | null;
+  readonly #dir: string;
   readonly #storage: Storage;
   readonly #lock: FolderLock;
 
-  constructor(storage: Storage, lock: FolderLock, tookMs: number, kept: KeptState | null) {
+  constructor(dir: string, storage: Storage, lock: FolderLock, tookMs: number, kept: KeptState | null) {
+    this.#dir = dir;
     this.kept = kept;
     this.#storage = storage;
     this.#lock = lock;
@@ -111,6 +115,11 @@ export class OpenedStorage {
    */
   join(clusterId: string, first: Membership | null): Promise<void> {
     return promiseOf(this.#storage.join(clusterId, first));
+  }
+
+  /** Only once the member belongs to a cluster. */
+  presence(): FolderPresence {
+    return new FolderPresence(this.#dir, [watermarkPath, "wal"]);
   }
 
   /** Frees the memory of `recovered`, once the member has taken its contents. */

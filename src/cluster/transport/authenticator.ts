@@ -15,7 +15,7 @@ const secretCharactersMin = 16;
 
 export class Authenticator {
   #secrets: PeerSecrets | null;
-  /** The members whose last response was not signed with the previous secret. */
+  /** The members whose last proof was not made with the previous secret. */
   readonly #moved = new Set<string>();
 
   /** `secret`: null for no proofs. Throws RangeError for a secret with fewer than 16 characters. */
@@ -34,7 +34,7 @@ export class Authenticator {
     this.#moved.clear();
   }
 
-  /** Whether this member has responded since `set`, and no longer signs with the previous secret. */
+  /** Whether this member has sent a proof since `set`, and no longer signs with the previous secret. */
   hasMoved(id: string): boolean {
     return this.#moved.has(id);
   }
@@ -48,7 +48,7 @@ export class Authenticator {
 
   acceptsRequest(headers: IncomingHttpHeaders, handshake: Handshake, method: string, path: string): boolean {
     const nonce = readWord(headers, headerNames.nonce) ?? "";
-    return this.#signer(headers, ["request", method, path, nonce], handshake) !== null;
+    return this.#accepts(headers, ["request", method, path, nonce], handshake);
   }
 
   /** The headers of the response to a request with this nonce. */
@@ -57,7 +57,11 @@ export class Authenticator {
   }
 
   acceptsResponse(headers: IncomingHttpHeaders, handshake: Handshake, nonce: string): boolean {
-    const signer = this.#signer(headers, ["answer", nonce], handshake);
+    return this.#accepts(headers, ["answer", nonce], handshake);
+  }
+
+  #accepts(headers: IncomingHttpHeaders, context: readonly string[], handshake: Handshake): boolean {
+    const signer = this.#signer(headers, context, handshake);
     if (signer === "previous") this.#moved.delete(handshake.id);
     else if (signer !== null && this.#secrets?.previous != null) this.#moved.add(handshake.id);
     return signer !== null;

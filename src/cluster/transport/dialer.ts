@@ -5,15 +5,10 @@
 
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
 import { lookup as dnsLookup } from "node:dns/promises";
-import {
-  request as httpRequest,
-  Agent,
-  type AgentOptions,
-  type ClientRequest,
-  type IncomingMessage,
-} from "node:http";
-import { Agent as TlsAgent, request as httpsRequest } from "node:https";
-import type { LookupFunction } from "node:net";
+import { request as httpRequest, Agent, type ClientRequest, type IncomingMessage } from "node:http";
+import { Agent as TlsAgent, request as httpsRequest, type AgentOptions } from "node:https";
+import { isIP, type LookupFunction } from "node:net";
+import { createSecureContext, type SecureContext } from "node:tls";
 import { connectionFailure, isPlainResponse } from "../../base/lib/connection-failure.ts";
 import { withoutBrackets } from "../../base/lib/host-and-port.ts";
 import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
@@ -108,7 +103,7 @@ export class Dialer {
   readonly #authenticator: Authenticator;
   readonly #resolver: Resolver;
   readonly #fallback: PlainFallback | null;
-  #tls: TlsCredentials | null;
+  #tls: ClientTls | null;
 
   /**
    * `tls`: null for plain HTTP. Without `fallback`, a member with TLS never sends anything without it, not even to an
@@ -125,12 +120,17 @@ export class Dialer {
     this.#self = self;
     this.#authenticator = authenticator;
     this.#resolver = resolver;
-    this.#tls = tls;
+    this.#tls = tls && clientTls(tls);
   }
 
   /** New connections use these. */
   setTls(tls: TlsCredentials): void {
-    this.#tls = tls;
+    this.#tls = clientTls(tls);
+  }
+
+  /** This member's own, as PEM; null without TLS. */
+  get certificate(): string | null {
+    return this.#tls?.cert ?? null;
   }
 
   ask(question: DialRequest, callbacks: DialCallbacks): PendingDial {
@@ -173,7 +173,7 @@ export class Dialer {
     address: Address,
     callbacks: DialCallbacks,
   ): PendingDial {
-    const attempt = (tls: TlsCredentials | null): PendingDial =>
+    const attempt = (tls: ClientTls | null): PendingDial =>
       this.#send(question, address, tls, {
         onResponse: (response, responder) => {
           if (tls === null) fallback.plainWorked(responder.id, address.text);
@@ -196,7 +196,7 @@ export class Dialer {
   #send(
     question: DialRequest,
     address: Address,
-    tls: TlsCredentials | null,
+    tls: ClientTls | null,
     callbacks: DialCallbacks,
   ): PendingDial {
     const { target, method, path, body } = question;
@@ -216,8 +216,7 @@ export class Dialer {
           : { "content-type": "application/octet-stream", "content-length": body.byteLength }),
       },
     };
-    const request =
-      tls === null ? httpRequest(options) : httpsRequest({ ...options, ...tls, ca: tls.ca ?? undefined });
+    const request = tls === null ? httpRequest(options) : httpsRequest({ ...options, ...tls });
     const nonce = headers[headerNames.nonce] ?? "";
     const dialled = this.#listen(request, { question, address, nonce, isTls: tls !== null }, callbacks);
     request.end(body ?? undefined);
@@ -339,6 +338,19 @@ export class Dialer {
   }
 }
 
+/** A pool tells its connections and sessions apart by the texts. The context saves parsing them for each connection. */
+interface ClientTls {
+  readonly cert: string;
+  readonly key: string;
+  readonly ca: string | undefined;
+  readonly secureContext: SecureContext;
+}
+
+function clientTls({ cert, key, ca }: TlsCredentials): ClientTls {
+  const texts = { cert, key, ca: ca ?? undefined };
+  return { ...texts, secureContext: createSecureContext(texts) };
+}
+
 interface Address {
   readonly hostname: string;
   readonly port: number;
@@ -416,6 +428,11 @@ export class Resolver {
   /** After a failed request: the name may have another address by now. */
   refresh(hostname: string): void {
     if (this.#known.has(hostname)) this.#lookUp(hostname).catch(() => {});
+  }
+
+  /** Looks the name up again. Rejects if that fails, and keeps the old address then. */
+  async renew(host: string): Promise<void> {
+    if (isIP(host) === 0) await this.#lookUp(host);
   }
 
   #lookUp(hostname: string): Promise<Addresses> {

@@ -7,7 +7,14 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { isCallerGone } from "../../base/net/caller-gone.ts";
 import { readBody, type BodyFailure } from "../../base/net/read-body.ts";
 import type { Authenticator } from "./authenticator.ts";
-import { headerNames, readWord, type Handshake, type PeerIdentity, type Refusal } from "./handshake.ts";
+import {
+  commonProtocol,
+  headerNames,
+  readWord,
+  type Handshake,
+  type PeerIdentity,
+  type Refusal,
+} from "./handshake.ts";
 
 const bodyType = "application/octet-stream";
 
@@ -17,6 +24,8 @@ export class PeerExchange {
   readonly query: URLSearchParams;
   /** The member that asks. Its handshake has been checked. */
   readonly asker: Handshake;
+  /** The version that both speak. 0 if there is none, and the request is refused. */
+  readonly protocol: number;
   readonly #headers: Record<string, string>;
 
   constructor(
@@ -29,6 +38,7 @@ export class PeerExchange {
     this.response = exchanged.response;
     this.query = exchanged.url.searchParams;
     this.asker = asker;
+    this.protocol = commonProtocol(asker.protocol, self.protocol) ?? 0;
     const responder: Handshake = { ...self, toId: asker.id, toIncarnation: asker.incarnation };
     const nonce = readWord(this.request.headers, headerNames.nonce) ?? "";
     this.#headers = authenticator.responseHeaders(responder, nonce);

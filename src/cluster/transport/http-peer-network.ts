@@ -5,11 +5,12 @@
  */
 
 import type { AddressInfo } from "node:net";
+import { LRUCache } from "lru-cache";
 import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import type { Message } from "../raft/messages.ts";
 import { noEntry, type EntryId, type Member, type NodeId, type SnapshotMeta } from "../raft/types.ts";
-import type { BootstrapClient, BootstrapHandler } from "../replica/bootstrap/bootstrap-port.ts";
+import type { BootstrapClient, BootstrapHandler, ForeignCall } from "../replica/bootstrap/bootstrap-port.ts";
 import type {
   PeerConnection,
   PeerHandler,
@@ -17,6 +18,7 @@ import type {
   PeerOutcome,
   PeerRequest,
   PeerTlsReport,
+  ProbeFailure,
   StorageDone,
 } from "../replica/ports.ts";
 import { every } from "../runtime/wake-ups.ts";
@@ -29,6 +31,7 @@ import { messageRoutes } from "./messages.ts";
 import { PeerLink } from "./peer-link.ts";
 import { PeerServer } from "./peer-server.ts";
 import { PlainFallback } from "./plain-fallback.ts";
+import { PeerProbe } from "./probe.ts";
 import { Problems } from "./problems.ts";
 import { RequestClient, requestRoute } from "./requests.ts";
 import { SnapshotFetch, snapshotRoute, TokenBucket } from "./snapshots.ts";
@@ -80,6 +83,9 @@ export interface LinkStatus {
 /** Less than the 65 s after which the server closes an idle connection. */
 const idleConnectionMs = 30_000;
 
+/** A member repeats its call every few seconds. */
+const foreignCalls = { max: 64, ttl: 10_000 };
+
 export class HttpPeerNetwork implements PeerNetwork {
   readonly #options: PeerNetworkOptions;
   readonly #limits: TransportLimits;
@@ -87,6 +93,8 @@ export class HttpPeerNetwork implements PeerNetwork {
   readonly #tlsMode: PeerTlsReport["mode"];
   readonly #problems: Problems;
   readonly #dialer: Dialer;
+  readonly #probe: PeerProbe;
+  readonly #foreignCalls = new LRUCache<string, ForeignCall>(foreignCalls);
   readonly #server: PeerServer;
   readonly #requests: RequestClient;
   readonly #snapshotRate: TokenBucket;
@@ -125,7 +133,9 @@ export class HttpPeerNetwork implements PeerNetwork {
     this.authenticator = authenticator;
     const self = (): PeerIdentity => this.#identity();
     const fallback = this.#tlsMode === "both" ? new PlainFallback(this.#logger) : null;
-    this.#dialer = new Dialer(self, authenticator, new Resolver(), tls, fallback);
+    const resolver = new Resolver();
+    this.#dialer = new Dialer(self, authenticator, resolver, tls, fallback);
+    this.#probe = new PeerProbe(this.#dialer, resolver, this.#limits);
     this.#snapshotRate = new TokenBucket(this.#limits.snapshotBytesPerSecond);
     this.#requests = new RequestClient(this.#dialer, this.#pools.requests, this.#limits);
     this.bootstrap = new HttpBootstrapClient(this.#dialer, this.#pools.requests, this.#limits);
@@ -139,6 +149,7 @@ export class HttpPeerNetwork implements PeerNetwork {
       problems: this.#problems,
       blockedPaths: options.blockedPaths ?? new Set(),
       knownIncarnation: (id) => this.#links.get(id)?.incarnation ?? null,
+      onForeignCall: (call) => this.#foreignCalls.set(JSON.stringify(call), call),
       routes: [
         ...messageRoutes(this.#limits, (id) => this.#linkOfAsker(id)),
         requestRoute(this.#limits, handler),
@@ -192,6 +203,7 @@ export class HttpPeerNetwork implements PeerNetwork {
     for (const fetch of this.#fetches) fetch.stop("this member is stopping");
     this.#fetches.clear();
     this.#requests.stop();
+    this.#probe.stop();
     this.#snapshotRate.stop();
     await this.#server.close();
     for (const pool of Object.values(this.#pools)) pool.destroy();
@@ -248,6 +260,32 @@ export class HttpPeerNetwork implements PeerNetwork {
       version: link?.version ?? null,
       commandVersion: link?.commandVersion ?? null,
     };
+  }
+
+  probe(member: Member, done: (failure: ProbeFailure | null) => void): void {
+    void this.#tryNewConnection(member).then(done);
+  }
+
+  async #tryNewConnection(member: Member): Promise<ProbeFailure | null> {
+    const { id } = member;
+    const link = this.#links.get(id);
+    if (link?.target == null || this.#clusterId === null)
+      return { cause: "connection", detail: `the address of ${id} is unknown` };
+    const failure = await this.#probe.run(member, link.urls, this.#clusterId);
+    const { copyInWords, origin, isConnected } = link;
+    if (copyInWords !== null) return { cause: "copy", detail: copyInWords };
+    // Without an open stream, the attempts to open one are logged already.
+    if (failure !== null && isConnected)
+      this.#problems.report(id, "probe", `a new connection fails: ${failure.detail}`);
+    else this.#problems.clear(id, "probe");
+    // This shows an old address in DNS, or a copy that runs in place of the member.
+    if (failure?.cause !== "connection" || origin === null || isConnected) return failure;
+    return { ...failure, detail: `${failure.detail}, but ${id} connects from ${origin}` };
+  }
+
+  /** The calls of the last seconds from clusters to which this member does not belong. */
+  foreignCalls(): readonly ForeignCall[] {
+    return [...this.#foreignCalls.values()].filter(({ clusterId }) => clusterId !== this.#clusterId);
   }
 
   /** Whether each of the two members has dialled the other. */

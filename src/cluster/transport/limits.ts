@@ -30,6 +30,8 @@ export interface TransportLimits {
   readonly silenceHeartbeatsMax: number;
   /** The longest wait for the head of a response, milliseconds. */
   readonly responseTimeoutMs: number;
+  /** The longest wait of a probe for a host name, milliseconds. A resolver asks its second server after 5 s. */
+  readonly lookupTimeoutMs: number;
   /** The longest time to receive a body, milliseconds. */
   readonly bodyTimeoutMs: number;
   /** The first and the longest pause between two attempts to reach a peer, milliseconds. See `Backoff`. */
@@ -53,6 +55,7 @@ export const defaultTransportLimits: TransportLimits = {
   linkHeartbeatMs: 1000,
   silenceHeartbeatsMax: 3,
   responseTimeoutMs: 2000,
+  lookupTimeoutMs: 6000,
   bodyTimeoutMs: 10_000,
   backoffFirstMs: 50,
   backoffMaxMs: 1000,

@@ -17,6 +17,7 @@ import { IncomingStream, type StreamOwner } from "./incoming-stream.ts";
 import type { TransportLimits } from "./limits.ts";
 import { channelOf, channels, OutgoingChannel, type Channel, type ChannelOwner } from "./outgoing-channel.ts";
 import type { Problems } from "./problems.ts";
+import { StreamOrigins } from "./stream-origins.ts";
 import { channelsOfRequests, StreamRequests } from "./stream-requests.ts";
 import { frameHeaderBytes } from "./wire/frames.ts";
 import {
@@ -43,6 +44,7 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   readonly id: NodeId;
   readonly #options: LinkOptions;
   readonly #addresses = new PeerAddresses();
+  readonly #origins = new StreamOrigins();
   readonly #incoming: Record<Channel, IncomingStream>;
   readonly #outgoing: Record<Channel, OutgoingChannel>;
   readonly #requests: Record<Channel, StreamRequests>;
@@ -113,6 +115,22 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     return url === null ? null : { id: this.id, incarnation: this.#incarnation, url };
   }
 
+  /** All addresses of the peer. The one that is dialled now comes first. */
+  get urls(): readonly string[] {
+    return this.#addresses.all;
+  }
+
+  /** The address from which the peer has a stream open; null if it has none. */
+  get origin(): string | null {
+    return this.#outgoing.control.hasStream ? this.#origins.address : null;
+  }
+
+  /** Says where two processes claim to be this peer; null if there is only one. */
+  get copyInWords(): string | null {
+    const rivals = this.#origins.rivals(performance.now());
+    return rivals && `two processes claim to be ${this.id}, at ${rivals.join(" and ")}`;
+  }
+
   /** Follows the membership. Streams from another address end. */
   update(peer: { readonly incarnation: string | null; readonly urls: readonly string[] }): void {
     this.#incarnation = peer.incarnation;
@@ -151,11 +169,20 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     this.#seenIncarnation = asker.incarnation;
     this.#options.problems.clear(this.id, "messages");
     this.wake();
+    if (channel === "control") this.#noteOrigin(stream.req.socket.remoteAddress);
     this.#outgoing[channel].attach(stream);
     const protocol = commonProtocol(asker.protocol, this.#options.protocol);
     this.#requests[channel].attach(stream, protocol);
     // A heartbeat at once shows the peer that the stream works.
     this.#outgoing[channel].tick(() => this.#heartbeatFrame());
+  }
+
+  #noteOrigin(address: string | undefined): void {
+    if (address === undefined) return;
+    this.#origins.opened(address, this.#outgoing.control.hasStream, performance.now());
+    const { copyInWords } = this;
+    if (copyInWords === null) this.#options.problems.clear(this.id, "copy");
+    else this.#options.problems.report(this.id, "copy", copyInWords);
   }
 
   /** The peer has just shown that it is up: what waits for it tries again soon. */
@@ -333,6 +360,10 @@ export class PeerAddresses {
 
   get current(): string | null {
     return this.#urls[this.#position] ?? null;
+  }
+
+  get all(): readonly string[] {
+    return [...this.#urls.slice(this.#position), ...this.#urls.slice(0, this.#position)];
   }
 
   /** Keeps the current address if it is in the new list; otherwise the first one is next. */

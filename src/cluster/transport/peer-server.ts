@@ -9,6 +9,7 @@ import { createServer as createTlsServer, type Server as TlsServer, type TLSSock
 import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
 import { Connections } from "../../base/net/connections.ts";
 import { beginsWithTls, firstBytes } from "../../base/net/first-bytes.ts";
+import type { ForeignCall } from "../replica/bootstrap/bootstrap-port.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { needsCertificate } from "./dialer.ts";
 import { PeerExchange, sendReason } from "./exchange.ts";
@@ -38,6 +39,8 @@ export interface PeerServerOptions {
   readonly blockedPaths: ReadonlySet<string>;
   /** The incarnation of a member by this member's membership; null if it does not know the member. */
   readonly knownIncarnation: (id: string) => string | null;
+  /** A member of a cluster to which this member does not belong has asked for it by name. */
+  readonly onForeignCall: (call: ForeignCall) => void;
 }
 
 /**
@@ -58,7 +61,7 @@ export const serverOptions = {
 const headersMax = 64;
 
 /** "TLS server authentication" (RFC 5280, 4.2.1.12). */
-const forServers = "1.3.6.1.5.5.7.3.1";
+export const forServers = "1.3.6.1.5.5.7.3.1";
 
 export class PeerServer {
   readonly #options: PeerServerOptions;
@@ -125,9 +128,14 @@ export class PeerServer {
           "the certificate from there is not valid for servers, so it is not a member's",
         );
     });
-    tlsServer.on("tlsClientError", (error: Error & { readonly reason?: string }, socket) =>
-      this.#refuseTls(socket, `a TLS handshake from there failed: ${error.reason ?? error.message}`),
-    );
+    tlsServer.on("tlsClientError", (error: Error & { readonly reason?: string }, socket) => {
+      // Node closes the socket of a refused certificate, and then reports only that it was closed.
+      const refusal = socket.authorizationError as Error | string | null;
+      const why = refusal
+        ? `its certificate was refused: ${String(refusal)}`
+        : (error.reason ?? error.message);
+      this.#refuseTls(socket, `a TLS handshake from there failed: ${why}`);
+    });
     const sort = async (socket: Socket): Promise<void> => {
       const bytes = await firstBytes(socket, serverOptions.headersTimeout);
       if (bytes === null) return;
@@ -186,6 +194,9 @@ export class PeerServer {
       return sendReason(response, wrongSecret);
     }
     const identity = self();
+    const { id: from, clusterId, toIncarnation: incarnation } = asker;
+    if (clusterId !== null && clusterId !== identity.clusterId && asker.toId === identity.id)
+      this.#options.onForeignCall({ from, clusterId, incarnation });
     const exchange = new PeerExchange({ request, response, url }, asker, identity, authenticator);
     const knownIncarnation = route.sameCluster ? this.#options.knownIncarnation(asker.id) : null;
     const refusal = checkAsker(asker, identity, { sameCluster: route.sameCluster, knownIncarnation });

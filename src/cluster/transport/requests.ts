@@ -132,7 +132,7 @@ export function requestRoute(limits: TransportLimits, handler: () => PeerHandler
       return exchange.refuse({ status: 400, code: "malformed", detail });
     }
     current.handleRequest(exchange.asker.id, request, (response) => {
-      const bytes = encodeResponse(response);
+      const bytes = encodeResponse(response, exchange.protocol);
       if (bytes.byteLength - frameHeaderBytes <= responseBytesMax) exchange.end(bytes);
       else exchange.fail(`its reply of ${bytes.byteLength} bytes is over the limit of ${responseBytesMax}`);
     });

@@ -38,6 +38,7 @@ export class StreamRequests {
   #lastNumber = randomInt(2 ** 47);
   /** To the peer; null while there is none, or the peer does not know these frames. */
   #stream: ServerResponse | null = null;
+  #protocol = 0;
 
   constructor(channel: Channel, limits: TransportLimits) {
     this.#firstProtocol = firstProtocols[channel];
@@ -47,7 +48,8 @@ export class StreamRequests {
   /** The peer has opened a stream for this channel. `protocol`: the version that both speak. */
   attach(stream: ServerResponse, protocol: number | null): void {
     this.endAll("it opened another stream");
-    this.#stream = protocol !== null && protocol >= this.#firstProtocol ? stream : null;
+    this.#protocol = protocol ?? 0;
+    this.#stream = this.#protocol >= this.#firstProtocol ? stream : null;
     stream.on("close", () => {
       if (this.#stream !== stream) return;
       this.#stream = null;
@@ -81,9 +83,9 @@ export class StreamRequests {
 
   /** Responds to a request of the peer. */
   respond(number: number, response: PeerResponse): void {
-    const frame = responseFrame(number, response);
+    const frame = responseFrame(number, response, this.#protocol);
     const isTooLarge = frame.byteLength - frameHeaderBytes > this.#limits.responseBytesMax;
-    this.#write(isTooLarge ? responseFrame(number, { kind: "unknown" }) : frame);
+    this.#write(isTooLarge ? responseFrame(number, { kind: "unknown" }, this.#protocol) : frame);
   }
 
   /** At the end of this turn, as messages do: Node then sends both with one system call. */

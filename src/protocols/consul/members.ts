@@ -129,6 +129,5 @@ export async function autopilotHealth(call: ConsulCall): Promise<HttpResponse> {
     Voter: isVoter,
   }));
   const Healthy = member.leader() !== null && Servers.every((server) => server.Healthy);
-  const FailureTolerance = servers.some(({ health }) => health === "unknown") ? 0 : failuresTolerated;
-  return json(Healthy ? 200 : 429, { Healthy, FailureTolerance, Servers });
+  return json(Healthy ? 200 : 429, { Healthy, FailureTolerance: failuresTolerated, Servers });
 }

@@ -48,6 +48,8 @@ function round(
       return { peer, outcome: { kind: "response", response: identity(id, fields) } };
     }),
     replacedPromises: new Map(),
+    calls: [],
+    hasListened: true,
     ...rest,
   };
 }

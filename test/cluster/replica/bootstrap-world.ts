@@ -86,6 +86,8 @@ export class BootstrapWorld {
         join: null,
         store: this.#store(id, disk, () => process),
         client: this.#client(() => process),
+        calls: () => [],
+        listenMs: 0,
         scheduler: {
           soon: () => {},
           after: (_ms, task) => {

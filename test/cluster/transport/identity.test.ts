@@ -65,9 +65,9 @@ const mismatches: readonly {
   },
   {
     what: "no common protocol version",
-    other: { protocol: { min: 4, max: 5 } },
+    other: { protocol: { min: 5, max: 6 } },
     sentence:
-      "refused by n2 at ADDRESS: it speaks protocol versions 4 to 5, this member 1 to 3: upgrade the older one",
+      "refused by n2 at ADDRESS: it speaks protocol versions 5 to 6, this member 1 to 4: upgrade the older one",
   },
   {
     what: "a member of an older release",

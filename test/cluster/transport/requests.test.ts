@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { DecodeError, encode } from "../../../src/base/lib/message-pack.ts";
 import type { Failure } from "../../../src/state/common/failure.ts";
 import type { PeerOutcome, PeerResponse, PeerRequest } from "../../../src/cluster/replica/ports.ts";
+import { protocolRange } from "../../../src/cluster/transport/handshake.ts";
 import { encodeFrame } from "../../../src/cluster/transport/wire/frames.ts";
 import {
   decodeResponse,
@@ -150,7 +151,28 @@ test.each(requests)("a request is the same after encoding and decoding: $kind", 
 });
 
 test.each(replies)("a reply is the same after encoding and decoding: $kind", (reply) => {
-  expect(decodeResponse(encodeResponse(reply), frameBytesMax)).toEqual(reply);
+  expect(decodeResponse(encodeResponse(reply, protocolRange.max), frameBytesMax)).toEqual(reply);
+});
+
+test("weaknesses are sent only to a member whose protocol has them", () => {
+  const weaknesses = [{ member: "n1", peer: "n2", cause: "secret", detail: "refused" }] as const;
+  const report = { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [] };
+  const pairs: readonly (readonly [PeerResponse, PeerResponse])[] = [
+    [
+      { kind: "clusterStatus", members: [], weaknesses },
+      { kind: "clusterStatus", members: [] },
+    ],
+    [
+      { kind: "report", report: { ...report, weaknesses } },
+      { kind: "report", report },
+    ],
+  ];
+  for (const [reply, without] of pairs) {
+    expect(decodeResponse(encodeResponse(reply, 4), frameBytesMax)).toEqual(reply);
+    expect(encodeResponse(reply, 3)).toEqual(encodeResponse(without, 3));
+  }
+  const asking = encodeRequest({ kind: "report", report: { ...report, weaknesses } });
+  expect(asking).toEqual(encodeRequest({ kind: "report", report }));
 });
 
 test.each([

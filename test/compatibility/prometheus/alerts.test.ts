@@ -91,6 +91,23 @@ test.for<[string, Record<string, string>, readonly string[]]>([
     ["RollcallMemberRestarts"],
   ],
   ["a member was upgraded", { "process_start_time_seconds n2": "1+0x60 2+0x59" }, []],
+  ["there are two clusters", { [problem("n2", "two_clusters", "n1")]: steady(1) }, ["RollcallTwoClusters"]],
+  ["a machine was cloned", { [problem("n1", "member_cloned", "n3")]: steady(1) }, ["RollcallMemberCloned"]],
+  [
+    "a new connection fails",
+    { [problem("n1", "peer_unreachable", "n3")]: steady(1) },
+    ["RollcallPeerUnreachable"],
+  ],
+  [
+    "a new connection fails during a restart",
+    { [problem("n1", "peer_unreachable", "n3")]: "1+0x4 0+0x355" },
+    [],
+  ],
+  [
+    "a member could not start again",
+    { [problem("n2", "start_fails", "n2")]: steady(1) },
+    ["RollcallStartFails"],
+  ],
   ["a disk is nearly full", { [problem("n1", "disk_full", "n2")]: steady(1) }, ["RollcallDiskSpaceLow"]],
   [
     "a member's state differs",

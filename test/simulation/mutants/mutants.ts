@@ -3,6 +3,30 @@
 import type { Mutant } from "./mutant.ts";
 
 export const mutants: readonly Mutant[] = [
+  // Fault tolerance.
+  {
+    name: "only open connections count for fault tolerance",
+    file: "cluster/replica/leadership/peer-probes.ts",
+    find: `if (failure === null) probing.result = "passed";`,
+    replace: `if (failure === null || probing.isConnected) probing.result = "passed";`,
+    unitTest: {
+      file: "test/cluster/replica/tolerance.test.ts",
+      only: "3 members, seed [1-6] ",
+      error: /writes stop without n/,
+    },
+  },
+  {
+    name: "a probe that has failed is not repeated when the member is back",
+    file: "cluster/replica/leadership/peer-probes.ts",
+    find: `probing?.isConnected === connected &&`,
+    replace: `probing !== undefined && (connected || !probing.isConnected) &&`,
+    unitTest: {
+      file: "test/cluster/replica/tolerance.test.ts",
+      only: "a healthy cluster",
+      error: /the number of a healthy cluster/,
+    },
+  },
+
   // Elections.
   {
     name: "a vote is not written",

@@ -9,6 +9,8 @@ export type PartitionShape = (typeof partitionShapes)[number];
 export class Links {
   /** By sender: the members that do not hear it. */
   readonly #cuts = new Map<NodeId, Set<NodeId>>();
+  /** A member, and another one to which it cannot open a new connection. Their open connections go on. */
+  #hiddenFaults: (readonly [NodeId, NodeId])[] = [];
 
   isCut(from: NodeId, to: NodeId): boolean {
     return this.#cuts.get(from)?.has(to) === true;
@@ -16,6 +18,21 @@ export class Links {
 
   heal(): void {
     this.#cuts.clear();
+    this.#hiddenFaults = [];
+  }
+
+  canOpen(from: NodeId, to: NodeId): boolean {
+    const isHidden = this.#hiddenFaults.some((fault) => fault[0] === from && fault[1] === to);
+    return !isHidden && !this.isCut(from, to) && !this.isCut(to, from);
+  }
+
+  hideFault(from: NodeId, to: NodeId): void {
+    this.#hiddenFaults.push([from, to]);
+  }
+
+  /** Every connection has to be opened again. */
+  revealFaults(): void {
+    for (const [from, to] of this.#hiddenFaults) this.#separate([from], [to]);
   }
 
   /**

@@ -183,6 +183,11 @@ export class SimNetwork {
         self.known = new Map(members.map((member) => [member.id, member.incarnation]));
       },
       fetchSnapshot: (from, meta, onChunk, done) => this.#fetch(self, from, meta, onChunk, done),
+      probe: ({ id }, done) =>
+        self.process.after(2 * this.#options.latencyMs, () => {
+          const works = this.#reach(self, id) !== null && this.links.canOpen(self.id, id);
+          done(works ? null : { cause: "connection", detail: "no connection in time" });
+        }),
       connection: (id) => {
         const peer = this.#reach(self, id);
         const commandVersion = peer?.handler.commandVersions.known ?? null;

@@ -64,6 +64,14 @@ export interface BootstrapPeer {
   readonly peerUrl: string;
 }
 
+/** A request from a member of a cluster to which this member does not belong. It has asked for this member by name. */
+export interface ForeignCall {
+  readonly from: NodeId;
+  readonly clusterId: string;
+  /** The incarnation of this member by the caller's membership; null if the request names none. */
+  readonly incarnation: string | null;
+}
+
 /** The asking side. Never rejects. */
 export interface BootstrapClient {
   identity(peer: BootstrapPeer): Promise<BootstrapOutcome<BootstrapIdentity>>;

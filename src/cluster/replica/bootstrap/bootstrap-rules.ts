@@ -12,6 +12,9 @@
  * 2. A founder first reads what the others have promised, and then draws a new id that replaces exactly these
  *    promises. So on every member a later promise has a later id. If two ids both became clusters, each would have to
  *    be the later one.
+ *
+ * That covers the listed members. A cluster may have grown beyond the list, and its founder may have lost its disk. The
+ * members that were added call it. So a founder listens first, and creates nothing once such a member has called.
  */
 
 import type { Member, Membership, NodeId } from "../../raft/types.ts";
@@ -19,6 +22,7 @@ import type {
   BootstrapIdentity,
   BootstrapOutcome,
   BootstrapPeer,
+  ForeignCall,
   PromiseQuestion,
 } from "./bootstrap-port.ts";
 
@@ -46,6 +50,10 @@ export interface Round {
   readonly seen: readonly MemberResponse[];
   /** The promise that each member had made when this member drew its cluster id. */
   readonly replacedPromises: ReadonlyMap<NodeId, string | null>;
+  /** Since this process started. The listed members are left out, because they are asked. */
+  readonly calls: readonly ForeignCall[];
+  /** Whether a cluster that has this member would have called by now. */
+  readonly hasListened: boolean;
 }
 
 export interface Question {
@@ -69,7 +77,7 @@ export type Step =
   /**
    * The cluster knows another incarnation of this member, whose disk is lost. An operator has to replace it.
    */
-  | { readonly kind: "wiped"; readonly response: BootstrapIdentity }
+  | { readonly kind: "wiped"; readonly clusterId: string | null; readonly clientUrl: string | null }
   /** The cluster does not know this member. */
   | { readonly kind: "notMember"; readonly response: BootstrapIdentity };
 
@@ -80,7 +88,14 @@ export function nextStep(round: Round): Step {
   const running = responses.filter((response) => response.clusterId !== null);
   if (running.length > 0) return joinRunning(round.own, running);
 
-  const { list } = round;
+  const { list, own, calls } = round;
+  // The caller's membership has this very folder, so an operator has added it. The log brings the addresses.
+  const added = calls.find(({ incarnation }) => incarnation === own.incarnation);
+  if (added !== undefined && own.promisedClusterId === null)
+    return { kind: "join", clusterId: added.clusterId, first: null };
+  const [call] = calls;
+  if (call !== undefined && added === undefined)
+    return { kind: "wiped", clusterId: call.clusterId, clientUrl: null };
   if (list.length === 0) return { kind: "wait", why: "no member of the cluster answers" };
   const missing = round.seen.flatMap(({ outcome }) => (outcome.kind === "response" ? [] : [outcome.reason]));
   if (missing.length > 0) {
@@ -88,7 +103,10 @@ export function nextStep(round: Round): Step {
     return { kind: "wait", why };
   }
   const founder = list[0]?.id;
-  if (founder === round.own.memberId) return createTogether(round, responses);
+  if (founder === own.memberId)
+    return round.hasListened
+      ? createTogether(round, responses)
+      : { kind: "wait", why: `listening for members of a cluster that has ${founder} already` };
   return {
     kind: "wait",
     why: `all ${list.length} members are up: waiting for ${founder} to create the cluster`,
@@ -144,7 +162,9 @@ function joinRunning(own: OwnIdentity, running: readonly BootstrapIdentity[]): S
   if (response !== undefined) return join(own, response);
   const [first] = informed;
   if (first === undefined) return { kind: "wait", why: "the members of the cluster are still starting" };
-  return { kind: informed.some(entryOf) ? "wiped" : "notMember", response: first };
+  if (informed.some(entryOf))
+    return { kind: "wiped", clusterId: first.clusterId, clientUrl: first.clientUrl };
+  return { kind: "notMember", response: first };
 }
 
 function join(

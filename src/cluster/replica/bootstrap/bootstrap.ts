@@ -13,6 +13,7 @@ import type {
   BootstrapHandler,
   BootstrapIdentity,
   BootstrapPeer,
+  ForeignCall,
   PromiseResponse,
   PromiseQuestion,
 } from "./bootstrap-port.ts";
@@ -58,6 +59,10 @@ export interface BootstrapOptions {
   readonly join: JoinTarget | null;
   readonly store: BootstrapStore;
   readonly client: BootstrapClient;
+  /** Those of the last seconds. */
+  readonly calls: () => readonly ForeignCall[];
+  /** How long a founder waits for such calls before it creates a cluster, milliseconds. */
+  readonly listenMs: number;
   readonly scheduler: Scheduler;
   readonly drawClusterId: () => string;
   readonly onState: (state: BootstrapState) => void;
@@ -85,6 +90,9 @@ export class Bootstrap implements BootstrapHandler {
   #replacedPromises = new Map<string, string | null>();
   /** Ends with the last change to the disk: changes are made one after the other. */
   #changes: Promise<unknown> = Promise.resolve();
+  /** The calls from members that are not listed. They are kept, because a caller may be restarting. */
+  #calls: readonly ForeignCall[] = [];
+  #hasListened = false;
   #reported = "";
   #quietRounds = 0;
   #stopped = false;
@@ -123,10 +131,14 @@ export class Bootstrap implements BootstrapHandler {
 
   /** Resolves when this member belongs to a cluster, or was stopped. Rejects when its disk fails. */
   async run(): Promise<void> {
+    const { scheduler, listenMs } = this.#options;
+    this.#hasListened = listenMs === 0;
+    const cancel = this.#hasListened ? null : scheduler.after(listenMs, () => (this.#hasListened = true));
     while (!this.#stopped && this.#own.clusterId === null) {
       const hasNews = await this.#round();
       if (!hasNews) await this.#pause();
     }
+    cancel?.();
   }
 
   stop(): void {
@@ -151,7 +163,16 @@ export class Bootstrap implements BootstrapHandler {
       const peer = peers[index];
       return peer === undefined ? [] : [{ peer, outcome }];
     });
-    const round: Round = { own: this.#own, list, seen, replacedPromises: this.#replacedPromises };
+    const calls = this.#options.calls().filter(({ from }) => !peers.some(({ id }) => id === from));
+    if (calls.length > 0) this.#calls = calls;
+    const round: Round = {
+      own: this.#own,
+      list,
+      seen,
+      replacedPromises: this.#replacedPromises,
+      calls: this.#calls,
+      hasListened: this.#hasListened,
+    };
     return this.#stopped ? false : this.#carryOut(nextStep(round));
   }
 
@@ -170,7 +191,7 @@ export class Bootstrap implements BootstrapHandler {
         await this.#join(step.clusterId, step.first);
         return true;
       case "wiped": {
-        const { clusterId, clientUrl } = step.response;
+        const { clusterId, clientUrl } = step;
         const why = `cluster ${clusterId} has a member ${this.#own.memberId} with another data folder: this folder is new`;
         this.#report({ kind: "wiped", why, serverUrl: clientUrl });
         return false;

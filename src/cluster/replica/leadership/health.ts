@@ -1,7 +1,8 @@
 /**
  * Members report their health to each other once a second. From these reports a leader decides whether another member
  * should lead (`fitness.ts`), every member whether the registry may grow (`disk-space.ts`, `capacity.ts`),
- * whether its state is right (`state-hashes.ts`), and whether its clients should leave (`self-check.ts`).
+ * whether its state is right (`state-hashes.ts`), whether its clients should leave (`self-check.ts`), and which members
+ * count for fault tolerance (`weaknesses.ts`).
  */
 
 import type { DownReason } from "../../../api/diagnosis/member.ts";
@@ -19,6 +20,7 @@ import type { StateHashes } from "./state-hashes.ts";
 import { successors, type Successor } from "./successors.ts";
 import { TransferAttempts } from "./transfer-attempts.ts";
 import { SelfCheck } from "./self-check.ts";
+import type { Weaknesses } from "./weaknesses.ts";
 
 /** How long a report is valid, in intervals of reports. */
 const validIntervals = 5;
@@ -40,6 +42,7 @@ export class Health {
   readonly #diskSpace: DiskSpace;
   readonly #capacity: Capacity;
   readonly #stateHashes: StateHashes;
+  readonly #weaknesses: Weaknesses;
   readonly #attempts: TransferAttempts;
   readonly #selfCheck: SelfCheck;
   readonly #reports = new Map<NodeId, { readonly report: MemberReport; readonly atMs: number }>();
@@ -57,6 +60,7 @@ export class Health {
     diskSpace: DiskSpace,
     capacity: Capacity,
     stateHashes: StateHashes,
+    weaknesses: Weaknesses,
   ) {
     this.#options = options;
     this.#driver = driver;
@@ -65,6 +69,7 @@ export class Health {
     this.#diskSpace = diskSpace;
     this.#capacity = capacity;
     this.#stateHashes = stateHashes;
+    this.#weaknesses = weaknesses;
     const { electionTicks, tickMs } = options.settings.raft;
     this.#attempts = new TransferAttempts(electionTicks * tickMs);
     this.#selfCheck = new SelfCheck(options, driver);
@@ -165,6 +170,7 @@ export class Health {
       unreached: reportsHealth
         ? this.#driver.core.membership.voters.filter((id) => !this.#reaches(id))
         : undefined,
+      weaknesses: this.#weaknesses.own,
     };
   }
 
@@ -185,9 +191,24 @@ export class Health {
     });
   }
 
+  /** Between the regular reports. The other judges count reports, so they do not get these. */
+  askForWeaknesses(id: NodeId): void {
+    const { ports, settings } = this.#options;
+    ports.peers.request(
+      id,
+      { kind: "report", report: this.report() },
+      settings.reportIntervalMs,
+      (outcome) => {
+        if (outcome.kind === "response" && outcome.response.kind === "report")
+          this.#weaknesses.received(id, outcome.response.report);
+      },
+    );
+  }
+
   #received(from: NodeId, report: MemberReport): void {
     this.#reports.set(from, { report, atMs: this.#options.ports.clock.monotonicMs() });
     this.#selfCheck.asked(from, report);
+    this.#weaknesses.received(from, report);
     if (report.memory !== undefined) this.#capacity.received(from, report.memory);
     this.#stateHashes.compare(new Map([...this.#reports].map(([id, each]) => [id, each.report.checkpoints])));
   }
@@ -197,6 +218,7 @@ export class Health {
     for (const [id, { atMs }] of this.#reports) {
       if (nowMs - atMs <= validMs) continue;
       this.#reports.delete(id);
+      this.#weaknesses.received(id, null);
       this.#selfCheck.asked(id, null);
     }
   }

@@ -3,13 +3,17 @@
  * responds. The other members forward the request to it.
  */
 
+import { among, isKnown, spareVoters, type Weakness } from "../../../api/diagnosis/tolerance.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
+import { rollcall } from "../../../base/lib/own-command.ts";
 import type { MembershipChange, PeerStatus, RejectReason } from "../../raft/io.ts";
+import { changed, isJoint } from "../../raft/membership.ts";
 import type { RaftCore } from "../../raft/raft-core.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { Health } from "../leadership/health.ts";
 import { isReachable } from "../leadership/successors.ts";
+import type { Weaknesses } from "../leadership/weaknesses.ts";
 import type { PeerOutcome, PeerResponse, PeerRequest, PeerView } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { Proposals } from "../writes/proposals.ts";
@@ -20,28 +24,48 @@ export type AdminDone = (error: RollcallError | null) => void;
 /** How long a member waits for the leader's status, milliseconds. The command line waits one second. */
 const clusterStatusWaitMs = 400;
 
+/** How long a change of voters waits for facts that are not known yet, in intervals of reports. */
+const unknownWaitIntervals = 2;
+
 export class Admin {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   readonly #proposals: Proposals;
   readonly #health: Health;
+  readonly #weaknesses: Weaknesses;
 
-  constructor(options: ReplicaOptions, driver: RaftDriver, proposals: Proposals, health: Health) {
+  constructor(
+    options: ReplicaOptions,
+    driver: RaftDriver,
+    proposals: Proposals,
+    health: Health,
+    weaknesses: Weaknesses,
+  ) {
     this.#options = options;
     this.#driver = driver;
     this.#proposals = proposals;
     this.#health = health;
+    this.#weaknesses = weaknesses;
   }
 
   /** All members as the leader sees them, or as this member does when no leader responds. */
-  clusterStatus(done: (views: readonly PeerView[], isFromLeader: boolean) => void): void {
+  clusterStatus(
+    done: (views: readonly PeerView[], isFromLeader: boolean, weaknesses: readonly Weakness[]) => void,
+  ): void {
     const { leader } = this.#core;
-    if (leader === null || this.#driver.isLeader) return done(this.#views(), this.#driver.isLeader);
+    const withoutLeader = (): void => done(this.#views(), false, this.#weaknesses.withoutLeader);
+    if (leader === null) return withoutLeader();
+    if (this.#driver.isLeader) return done(this.#views(), true, this.weaknesses);
     this.#options.ports.peers.request(leader, { kind: "clusterStatus" }, clusterStatusWaitMs, (outcome) => {
       const response = outcome.kind === "response" ? outcome.response : null;
-      if (response?.kind === "clusterStatus") done(response.members, true);
-      else done(this.#views(), false);
+      if (response?.kind !== "clusterStatus") return withoutLeader();
+      done(response.members, true, response.weaknesses ?? this.#weaknesses.all(response.members));
     });
+  }
+
+  /** Those of all members. Only the leader knows them. */
+  get weaknesses(): readonly Weakness[] {
+    return this.#driver.isLeader ? this.#weaknesses.all(this.#views()) : this.#weaknesses.withoutLeader;
   }
 
   /** `to`: null for the best successor. Ends when this member knows the new leader. */
@@ -76,7 +100,7 @@ export class Admin {
   ): void {
     switch (request.kind) {
       case "clusterStatus":
-        return respond({ kind: "clusterStatus", members: this.#views() });
+        return respond({ kind: "clusterStatus", members: this.#views(), weaknesses: this.weaknesses });
       case "transfer":
         return this.#transfer(request.to, respond);
       case "changeMembership":
@@ -180,9 +204,7 @@ export class Admin {
     );
   }
 
-  /**
-   * Raft refuses a change that leaves too few voters that respond. So each of them first gets time to respond.
-   */
+  /** A change is refused if it leaves too few voters that count. So each of them first gets time to respond. */
   #changeMembership(
     change: MembershipChange,
     timeoutMs: number,
@@ -198,8 +220,35 @@ export class Admin {
     this.#until(
       () => this.#core.status.peers.every(hasResponded),
       startedMs + (electionTicks + 1) * tickMs,
-      propose,
+      () =>
+        this.#until(
+          () => this.#obstaclesTo(change).every(isKnown),
+          startedMs + unknownWaitIntervals * this.#options.settings.reportIntervalMs,
+          () => {
+            const obstacles = this.#obstaclesTo(change);
+            if (obstacles.length === 0) return propose();
+            const silent = toBlame(obstacles);
+            respond({ kind: "rejected", reason: "noQuorumAnswers", leader: this.#core.leader, silent });
+          },
+        ),
     );
+  }
+
+  /**
+   * The weaknesses that would leave the new voters without a quorum. A change that makes nothing worse has none, so that
+   * an operator can always remove or replace the member at fault.
+   */
+  #obstaclesTo(change: MembershipChange): readonly Weakness[] {
+    const { membership } = this.#core;
+    // Raft refuses these, and has the better reason.
+    const next = this.#driver.isLeader && !isJoint(membership) ? changed(membership, change) : null;
+    if (next === null) return [];
+    const { weaknesses } = this;
+    const { voters } = next;
+    const isSafe =
+      spareVoters({ voters, outgoing: [] }, weaknesses) >=
+      Math.min(0, spareVoters(membership, weaknesses.filter(isKnown)));
+    return isSafe ? [] : among(voters, weaknesses);
   }
 
   #proposeMembership(
@@ -241,6 +290,13 @@ export class Admin {
   }
 }
 
+/** The members that do not count, or else those that cannot connect to each other. */
+function toBlame(weaknesses: readonly Weakness[]): readonly NodeId[] {
+  const own = weaknesses.filter(({ peer }) => peer === null);
+  const blamed = own.length > 0 ? own : weaknesses;
+  return [...new Set(blamed.flatMap(({ member, peer }) => [member, peer ?? member]))].toSorted();
+}
+
 function rounded(ms: number | null): number | null {
   return ms === null ? null : Math.round(ms);
 }
@@ -274,7 +330,7 @@ function refusal(
   switch (reason) {
     case "noQuorumAnswers": {
       const names = silent === undefined || silent.length === 0 ? "some of them" : silent.join(" and ");
-      const detail = `${what} was refused: the cluster would lose its quorum, because too few of its voters respond. No response from ${names}: start or remove these members first`;
+      const detail = `${what} was refused: the cluster would lose its quorum, because too few of its voters respond and can connect to each other. Start, repair or remove ${names} first. To see what is wrong: ${rollcall} doctor`;
       return new RollcallError("conflict", detail);
     }
     case "invalidChange":

@@ -17,19 +17,25 @@ import type {
   SeenListener,
   SeenPoller,
   ClientsReport,
+  Weakness,
 } from "../../replica/ports.ts";
+import { weaknessCauses } from "../../replica/ports.ts";
 import { decodeFrames, encodeFrame } from "./frames.ts";
 
 /** Released members send and expect these words. */
 const healthToWire = { up: "well", unknown: "unsure", down: "troubled" } as const;
 const healthFromWire = { well: "up", unsure: "unknown", troubled: "down" } as const;
 
+/** The first version of the protocol whose responses have weaknesses. */
+const weaknessesProtocol = 4;
+
 export function encodeRequest(request: PeerRequest): Buffer {
   return encodeFrame(encode(requestToArray(request)));
 }
 
-export function encodeResponse(response: PeerResponse): Buffer {
-  return encodeFrame(encode(responseToArray(response)));
+/** `protocol`: the version that both members speak. */
+export function encodeResponse(response: PeerResponse, protocol: number): Buffer {
+  return encodeFrame(encode(responseToArray(response, protocol)));
 }
 
 export function decodeRequest(bytes: Buffer, frameBytesMax: number): PeerRequest {
@@ -69,7 +75,7 @@ function requestFields(request: PeerRequest): readonly unknown[] {
     case "listeners":
       return [request.query.by, request.query.value];
     case "report":
-      return [reportFields(request.report)];
+      return [reportFields(request.report, false)];
   }
 }
 
@@ -112,11 +118,11 @@ function readChange(fields: FieldReader): MembershipChange {
 
 // ------------------------------------------------------------------ responses
 
-export function responseToArray(response: PeerResponse): readonly unknown[] {
-  return [response.kind, ...responseFields(response)];
+export function responseToArray(response: PeerResponse, protocol: number): readonly unknown[] {
+  return [response.kind, ...responseFields(response, protocol >= weaknessesProtocol)];
 }
 
-function responseFields(response: PeerResponse): readonly unknown[] {
+function responseFields(response: PeerResponse, hasWeaknesses: boolean): readonly unknown[] {
   switch (response.kind) {
     case "committed":
       return [response.term, response.index, response.results.map(resultToArray)];
@@ -127,8 +133,11 @@ function responseFields(response: PeerResponse): readonly unknown[] {
       return [];
     case "done":
       return [response.index];
-    case "clusterStatus":
-      return [response.members.map(viewFields)];
+    case "clusterStatus": {
+      const { members, weaknesses } = response;
+      const views = members.map(viewFields);
+      return weaknesses !== undefined && hasWeaknesses ? [views, weaknesses.map(weaknessFields)] : [views];
+    }
     case "watches":
       return [response.reached];
     case "clients":
@@ -136,7 +145,7 @@ function responseFields(response: PeerResponse): readonly unknown[] {
     case "listeners":
       return [response.listeners?.map(listenerFields) ?? null];
     case "report":
-      return [reportFields(response.report)];
+      return [reportFields(response.report, hasWeaknesses)];
   }
 }
 
@@ -164,7 +173,11 @@ export function readResponse(fields: FieldReader): PeerResponse {
     case "done":
       return { kind, index: fields.integer(0) };
     case "clusterStatus":
-      return { kind, members: fields.list("members", (item) => item.nested("member", readView)) };
+      return {
+        kind,
+        members: fields.list("members", (item) => item.nested("member", readView)),
+        ...(fields.hasMore() && { weaknesses: readWeaknesses(fields) }),
+      };
     case "watches":
       return { kind, reached: fields.boolean() };
     case "clients":
@@ -326,17 +339,24 @@ function readView(fields: FieldReader): PeerView {
   };
 }
 
-function reportFields({
-  writeMs,
-  isSpaceShort,
-  lagMs,
-  checkpoints,
-  memory,
-  serving,
-  peerTls,
-  health,
-  unreached,
-}: MemberReport): readonly unknown[] {
+function weaknessFields({ member, peer, cause, detail }: Weakness): readonly unknown[] {
+  return [member, peer, cause, detail];
+}
+
+function readWeaknesses(fields: FieldReader): readonly Weakness[] {
+  return fields.list("weaknesses", (item) =>
+    item.nested("weakness", (weakness) => ({
+      member: weakness.text(),
+      peer: weakness.textOrNull(),
+      cause: weakness.oneOf(weaknessCauses),
+      detail: weakness.text(),
+    })),
+  );
+}
+
+function reportFields(report: MemberReport, hasWeaknesses: boolean): readonly unknown[] {
+  const { writeMs, isSpaceShort, lagMs, checkpoints, memory, serving, peerTls } = report;
+  const { health, unreached, weaknesses } = report;
   const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
   const optional = [
     memory === undefined ? null : [memory.kind, memory.usedBytes, memory.limitBytes, memory.stateBytes],
@@ -344,6 +364,7 @@ function reportFields({
     peerTls === undefined ? null : [peerTls.mode, peerTls.reached],
     health === undefined ? null : [healthToWire[health]],
     unreached === undefined ? null : [unreached],
+    weaknesses === undefined || !hasWeaknesses ? null : [weaknesses.map(weaknessFields)],
   ];
   // Older members refuse a field that they do not know, even a null.
   return [...fields, ...optional.slice(0, optional.findLastIndex((part) => part !== null) + 1)];
@@ -376,5 +397,6 @@ function readReport(fields: FieldReader): MemberReport {
     })),
     health: optional("standing", (health) => healthFromWire[health.oneOf(Object.values(healthToWire))]),
     unreached: optional("unreached", (unreached) => unreached.list("members", (item) => item.text())),
+    weaknesses: optional("weaknesses", readWeaknesses),
   };
 }

@@ -40,8 +40,8 @@ export function requestFrame(number: number, request: PeerRequest): Buffer {
   return encodeFrame(encode([kinds.request, number, requestToArray(request)]));
 }
 
-export function responseFrame(number: number, response: PeerResponse): Buffer {
-  return encodeFrame(encode([kinds.response, number, responseToArray(response)]));
+export function responseFrame(number: number, response: PeerResponse, protocol: number): Buffer {
+  return encodeFrame(encode([kinds.response, number, responseToArray(response, protocol)]));
 }
 
 export function linkHeartbeatFrame({ sentAt, echo }: LinkHeartbeat): Buffer {

@@ -5,6 +5,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
 import { groupsOf, heldCheck } from "../../../api/diagnosis/holds.ts";
+import { canStop } from "../../../api/diagnosis/tolerance.ts";
 import type { ClusterMember, Json } from "../../../api/types.ts";
 import { platform } from "../../../base/config/platform.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -222,10 +223,12 @@ export async function clusterFacts(caller: Caller): Promise<Json<"cluster">> {
     revision: picture.revision,
     quorum: picture.quorum,
     failuresTolerated: picture.failuresTolerated,
+    weaknesses: picture.weaknesses,
     members: picture.members.map(({ id, clientUrl, peerUrl }) => ({
       id,
       role: roleOf(picture, id),
       voter: isVoter(picture, id),
+      canStop: canStop(id, raft.membership, picture.weaknesses),
       // Tools follow these URLs, and must not send their token without TLS.
       clientUrl: request.isEncrypted === true ? withTls(clientUrl) : clientUrl,
       peerUrl,

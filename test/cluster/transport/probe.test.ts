@@ -1,0 +1,92 @@
+/** Probes find the faults that open connections hide, and name their cause. */
+
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import type { ProbeFailure } from "../../../src/cluster/replica/ports.ts";
+import { StreamOrigins } from "../../../src/cluster/transport/stream-origins.ts";
+import { certificatesFor } from "../../support/certificates.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { areConnected, introduce, startPeer, type PeerSettings, type TestPeer } from "./peers.ts";
+
+function probe(from: TestPeer, to: TestPeer): Promise<ProbeFailure | null> {
+  return new Promise((resolve) => from.network.probe(to.member, resolve));
+}
+
+async function connected(ofOne: PeerSettings = {}, ofOther = ofOne): Promise<readonly [TestPeer, TestPeer]> {
+  const peers = [await startPeer("n1", ofOne), await startPeer("n2", ofOther)] as const;
+  introduce(...peers);
+  await waitFor(() => areConnected(...peers), { what: "both are connected" });
+  expect([await probe(peers[0], peers[1]), await probe(peers[1], peers[0])]).toEqual([null, null]);
+  return peers;
+}
+
+test("another secret fails a probe in both directions, and a rotation does not", async () => {
+  const [current, next] = ["o".repeat(16), "n".repeat(16)];
+  const [n1, n2] = await connected({ secret: current });
+  n1.network.authenticator.set({ current, next, previous: null });
+  n2.network.authenticator.set({ current: next, next: null, previous: current });
+  expect([await probe(n1, n2), await probe(n2, n1)]).toEqual([null, null]);
+  n2.network.authenticator.set({ current: "x".repeat(16), next: null, previous: null });
+  expect([await probe(n1, n2), await probe(n2, n1)]).toMatchObject([
+    { cause: "secret" },
+    { cause: "secret" },
+  ]);
+});
+
+test("a renewed certificate that is only for servers fails a probe, although a TLS session could be resumed", async () => {
+  const { of, file } = certificatesFor("n1", "n2");
+  const [n1, n2] = await connected({ tls: of("n1") }, { tls: of("n2") });
+  writeFileSync(file("usage"), "extendedKeyUsage = serverAuth\nsubjectAltName = IP:127.0.0.1\n");
+  const input = execFileSync("openssl", ["req", "-new", "-key", file("n1.key"), "-subj", "/CN=n1"]);
+  const signing = [
+    "-CA",
+    file("ca.crt"),
+    "-CAkey",
+    file("ca.key"),
+    "-set_serial",
+    "7",
+    "-extfile",
+    file("usage"),
+  ];
+  execFileSync("openssl", ["x509", "-req", ...signing, "-out", file("new.crt")], { input, stdio: "pipe" });
+  n1.network.setTls({ ...of("n1"), cert: readFileSync(file("new.crt"), "utf8") });
+  expect(await probe(n1, n2)).toEqual({
+    cause: "certificate",
+    detail: expect.stringContaining("lacks clientAuth"),
+  });
+  expect(n2.log).toContainEqual(expect.stringContaining("its certificate was refused"));
+
+  n2.network.setTls(certificatesFor("n2").of("n2"));
+  expect(await probe(n1, n2)).toEqual({
+    cause: "certificate",
+    detail: expect.stringContaining("unknown CA"),
+  });
+});
+
+test.each([
+  ["wiped", { clusterId: null, incarnation: "n2-second" }],
+  ["cluster", { clusterId: "another", incarnation: "n2-second" }],
+] as const)("another process at the address of a member is told apart: %s", async (cause, settings) => {
+  const [n1, n2] = await connected();
+  await n2.stop();
+  expect(await probe(n1, n2)).toMatchObject({ cause: "connection" });
+  const successor = await startPeer("n2", { ...settings, port: n2.port });
+  expect(await probe(n1, n2)).toMatchObject({ cause });
+  await expect
+    .poll(() => successor.network.foreignCalls())
+    .toContainEqual(expect.objectContaining({ from: "n1", incarnation: "n2-first" }));
+  expect(n1.network.foreignCalls()).toEqual([]);
+});
+
+test("two addresses that take a stream from each other are a copy, and a member that moves is not", () => {
+  const origins = new StreamOrigins();
+  origins.opened("10.0.0.3", false, 0);
+  origins.opened("10.0.0.6", true, 1_000);
+  origins.opened("10.0.0.6", true, 2_000);
+  expect(origins.rivals(2_000)).toBeNull();
+  origins.opened("10.0.0.3", true, 60_000);
+  expect(origins.rivals(60_000)).toBeNull();
+  origins.opened("10.0.0.6", true, 61_000);
+  expect([origins.rivals(61_000), origins.rivals(80_000)]).toEqual([["10.0.0.3", "10.0.0.6"], null]);
+});

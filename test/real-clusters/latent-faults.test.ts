@@ -1,0 +1,219 @@
+/** Faults that show only at the next failure or restart, and the manual's restart in spite of them. */
+
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, onTestFinished, test } from "vitest";
+import type { Verdict } from "../../src/api/diagnosis/verdict.ts";
+import type { Cluster } from "../../src/api/types.ts";
+import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { rollcall } from "../support/command.ts";
+import type { MemberProcess } from "../support/member-process.ts";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const instance = { host: "127.0.0.1", port: 80, ttlMs: 600_000 };
+
+const serverOf = (members: readonly MemberProcess[]) => ({
+  ROLLCALL_SERVER: members.map(({ clientUrl }) => clientUrl).join(","),
+});
+
+/** Without the problems that a busy machine causes. */
+async function problemsAt(members: readonly MemberProcess[]): Promise<readonly Verdict[]> {
+  const { stdout } = await rollcall(["doctor", "-o", "json", "--timeout", "20s"], serverOf(members));
+  const { problems } = JSON.parse(stdout) as { readonly problems: readonly Verdict[] };
+  return problems.filter(({ code }) => !/_slow|expiry_held/.test(code));
+}
+
+const codesAt = async (members: readonly MemberProcess[]) => [
+  ...new Set((await problemsAt(members)).map(({ code }) => code)),
+];
+
+const toleratedAt = async (cluster: TestCluster, member: MemberProcess) =>
+  (await cluster.request<Cluster>(member, "GET", "/v1/cluster")).body.failuresTolerated;
+
+const put = async (cluster: TestCluster, member: MemberProcess, id: string) =>
+  (await cluster.request(member, "PUT", `/v1/services/web/instances/${id}`, instance)).status;
+
+/** Runs the loop of the manual. Its `ssh` restarts a member of this test. Resolves with the members that it restarted. */
+async function rollingRestart(cluster: TestCluster): Promise<readonly string[]> {
+  const page = readFileSync(join(root, "src/manual/upgrades.md"), "utf8");
+  const [, loop = ""] = /## Restart the members\n[^]*?```sh elsewhere\n([^]*?)```/.exec(page)!;
+  const restarted: string[] = [];
+  const machines = createServer((request, response) => {
+    const member = cluster.member(request.url!.slice(1));
+    restarted.push(member.id);
+    void member.kill("SIGTERM").then(() => response.end(member.start()));
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void machines.close());
+  await once(machines, "listening");
+  const script = [
+    `rollcall() { "${root}scripts/rollcall" "$@" --for 20s; }`,
+    `ssh() { "${process.execPath}" -e "fetch('http://127.0.0.1:${(machines.address() as AddressInfo).port}/$1')"; }`,
+    ...cluster.members.map(({ id, clientUrl }) => `url_${id}=${clientUrl}`),
+    loop.replace("https://$member:7401", '"$(eval echo \\$url_$member)"'),
+  ].join("\n");
+  const env = { ...process.env, ...serverOf(cluster.members) };
+  await new Promise((resolve) => execFile("bash", ["-c", script], { env }, resolve));
+  return restarted;
+}
+
+test("the manual's rolling restart restarts all members, and with a broken options file it ends with one down", async () => {
+  const cluster = await TestCluster.prepare();
+  const config = join(cluster.folder, "rollcall.json");
+  writeFileSync(config, "{}");
+  for (const member of cluster.members) member.start({ config });
+  await cluster.ready();
+  expect(await rollingRestart(cluster)).toEqual(["n1", "n2", "n3"]);
+  await expect.poll(() => problemsAt(cluster.members)).toEqual([]);
+
+  writeFileSync(config, '{"electionMS": 500}');
+  for (const { pid } of cluster.members) process.kill(pid, "SIGHUP");
+  await expect.poll(() => codesAt(cluster.members)).toEqual(["start_fails"]);
+  expect(await rollingRestart(cluster)).toEqual(["n1"]);
+  expect(cluster.members.map(({ isRunning }) => isRunning)).toEqual([false, true, true]);
+  // A hurried operator runs the loop for the rest.
+  expect(await rollcall(["check", "can-stop", "n2"], serverOf(cluster.members))).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining("Writes may stop without n2: n1 does not respond"),
+  });
+  expect((await rollcall(["check", "can-stop"], serverOf(cluster.members))).status).toBe(2);
+  expect((await rollcall(["check", "ready"], serverOf(cluster.members))).status).toBe(0);
+});
+
+test("a wrong peer secret lowers the number and blocks only unsafe changes, while all members stay ready", async () => {
+  const cluster = await TestCluster.prepare({ flags: steadyLeader });
+  const secretOf = ({ id }: MemberProcess): string => join(cluster.folder, `${id}.secret`);
+  for (const member of cluster.members) {
+    writeFileSync(secretOf(member), "s".repeat(32));
+    member.start({ "peer-secret-file": secretOf(member) });
+  }
+  const leader = cluster.member(await cluster.ready());
+  const [sound, wrong] = cluster.others(leader.id) as [MemberProcess, MemberProcess];
+  const reload = (secret: string): void => {
+    writeFileSync(secretOf(wrong), secret);
+    process.kill(wrong.pid, "SIGHUP");
+  };
+  const numbers = () => Promise.all(cluster.members.map((member) => toleratedAt(cluster, member)));
+  await expect.poll(numbers).toEqual([1, 1, 1]);
+  reload("x".repeat(32));
+  await expect.poll(() => codesAt([leader])).toEqual(["one_failure_left", "peer_unreachable"]);
+  expect((await problemsAt([leader]))[1]!.problem).toContain("(secret)");
+  expect(await toleratedAt(cluster, leader)).toBe(0);
+  expect((await cluster.request<string>(leader, "GET", "/metrics")).body).toMatch(
+    /^rollcall_failures_tolerated\S* 0$/m,
+  );
+  for (const member of cluster.members)
+    expect((await cluster.request(member, "GET", "/readyz")).status).toBe(200);
+  const remove = async ({ id }: MemberProcess) =>
+    (await cluster.request(leader, "DELETE", `/v1/cluster/members/${id}`)).status;
+  expect(await remove(sound)).toBe(409);
+
+  reload("s".repeat(32));
+  await expect.poll(numbers).toEqual([1, 1, 1]);
+  reload("x".repeat(32));
+  await expect.poll(() => toleratedAt(cluster, leader)).toBe(0);
+  expect(await remove(wrong)).toBe(200);
+});
+
+test("a member whose data folder is deleted at rest stops counting, and doctor names its disk", async () => {
+  const cluster = await TestCluster.start({ flags: steadyLeader });
+  const leader = cluster.member(await cluster.leader());
+  const [lost, other] = cluster.others(leader.id) as [MemberProcess, MemberProcess];
+  rmSync(lost.settings.dataFolder, { recursive: true });
+  await expect.poll(() => codesAt([leader])).toEqual(["one_failure_left", "disk_failed"]);
+  await other.kill();
+  expect(await put(cluster, leader, "a")).toBeGreaterThanOrEqual(500);
+});
+
+/** n1 has founded the cluster alone, and the others have joined with a token file. */
+async function grownCluster(): Promise<TestCluster> {
+  const cluster = await TestCluster.start({ size: 1 });
+  const n1 = cluster.member("n1");
+  const token = join(cluster.folder, "join.token");
+  writeFileSync(token, "t".repeat(32));
+  for (const id of ["n2", "n3"]) {
+    (await cluster.add(id, { join: n1.clientUrl, "join-token-file": token })).start();
+    await cluster.ready();
+    expect((await rollcall(["members", "promote", id], serverOf([n1]))).status).toBe(0);
+  }
+  rmSync(token);
+  expect(await put(cluster, n1, "first")).toBe(201);
+  return cluster;
+}
+
+test("a founder with an empty folder creates no second cluster while the old one calls it, and is replaced", async () => {
+  const cluster = await grownCluster();
+  const [n1, n2] = cluster.members as [MemberProcess, MemberProcess];
+  await expect.poll(() => codesAt([n2])).toEqual(["would_found_cluster"]);
+  await n2.kill("SIGTERM");
+  n2.start();
+  await cluster.ready();
+
+  await n1.kill();
+  rmSync(n1.settings.dataFolder, { recursive: true });
+  // This spelling leads to loopback too, but only the usual ones spare a founder the wait.
+  n1.start({ "peer-advertise": `http://[::ffff:127.0.0.1]:${n1.settings.peerPort}` });
+  await expect
+    .poll(async () => (await cluster.request<string>(n1, "GET", "/readyz").catch(() => null))?.body)
+    .toContain("members replace n1");
+  expect((await rollcall(["members", "replace", "n1"], serverOf([n2]))).stdout).toContain("n1 was replaced");
+  await cluster.ready();
+  expect((await cluster.request(n1, "GET", "/v1/services/web/instances/first")).status).toBe(200);
+});
+
+test("if a founder has created a second cluster, doctor says so at either, and its advice works", async () => {
+  const cluster = await grownCluster();
+  const [n1, n2] = cluster.members as [MemberProcess, MemberProcess];
+  const startEmpty = async (flags = {}): Promise<void> => {
+    await n1.kill();
+    rmSync(n1.settings.dataFolder, { recursive: true });
+    n1.start(flags);
+  };
+  const others = cluster.others("n1");
+  for (const member of others) process.kill(member.pid, "SIGSTOP");
+  await startEmpty();
+  await expect
+    .poll(async () => (await cluster.request(n1, "GET", "/readyz").catch(() => null))?.status)
+    .toBe(200);
+  for (const member of others) process.kill(member.pid, "SIGCONT");
+  for (const asked of [[n1], [n2], cluster.members])
+    await expect.poll(() => codesAt(asked)).toContain("two_clusters");
+
+  const members = cluster.members
+    .map(({ id, settings }) => `${id}=http://127.0.0.1:${settings.peerPort}`)
+    .join(",");
+  await startEmpty({ members });
+  expect((await rollcall(["members", "replace", "n1"], serverOf([n2]))).status).toBe(0);
+  await expect.poll(() => problemsAt(cluster.members)).toEqual([]);
+});
+
+test("a member whose committed entries the others have lost says so, and keeps its folder", async () => {
+  const cluster = await TestCluster.start();
+  const [n1, n2, n3] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+  const old = join(cluster.folder, "old");
+  await n2.kill("SIGTERM");
+  await n3.kill("SIGTERM");
+  cpSync(n3.settings.dataFolder, old, { recursive: true });
+  n3.start();
+  await cluster.ready();
+  expect(await put(cluster, n1, "lost")).toBe(201);
+  await n1.kill("SIGTERM");
+  await n3.kill();
+  rmSync(n3.settings.dataFolder, { recursive: true });
+  cpSync(old, n3.settings.dataFolder, { recursive: true });
+  for (const member of [n2, n3]) member.start();
+  await cluster.ready();
+
+  n1.start();
+  expect((await n1.ended()).code).toBe(1);
+  expect(n1.log).toContain("the leader's log conflicts with committed entries");
+  n1.start();
+  await expect
+    .poll(async () => JSON.stringify(await problemsAt([n2])))
+    .toContain("have lost acknowledged writes");
+  expect(existsSync(join(n1.settings.dataFolder, "wrong-state.1", "wal"))).toBe(true);
+});
