@@ -872,7 +872,7 @@ export const clientList = z
             .enum(["always", "ifNodeClient", "ifWeighted", "never"])
             .optional()
             .describe(
-              "For a consumer: whether it follows a traffic split, as far as its protocol tells. `ifWeighted`: if it balances by the listed weights.",
+              "For a consumer: whether it follows a traffic split, as far as its protocol and its user agent tell. `ifWeighted`: if it balances by the listed weights.",
             ),
         }),
       )

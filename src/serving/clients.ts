@@ -56,6 +56,8 @@ const sparedMax = 8;
 const burstMs = 500;
 
 const ownCommand = "rollcall-client (rollcall command)";
+/** A link has the client's transport, but does not balance calls. */
+const nodeClient = /^rollcall-client \((?!link[ )])/;
 /** People run these by hand, but a script may call what they find. Java's and Go's clients, for example, are programs. */
 const tools = /^(?:curl|Wget|HTTPie|xh|PostmanRuntime|Mozilla)\//;
 
@@ -79,6 +81,8 @@ interface Use extends Activity {
   /** Apart, so that an operator's curl does not pass for the next read of a program on the same machine. */
   byProgram: Poll | null;
   byTool: Poll | null;
+  /** False once anything else has read: programs with the same address and token are one client. */
+  isNodeClient: boolean;
 }
 
 /** The uses of one secret or certificate. All logins of a token count as one. */
@@ -179,7 +183,17 @@ export class Clients {
       const { protocol, address, token, isEncrypted } = client;
       const idleMs = nowMs - Math.max(...uses.map(({ atMs }) => atMs));
       const isSubscribed = uses.some(({ subscriptions }) => subscriptions > 0);
-      return [{ protocol, address, token, isEncrypted, idleMs, isSubscribed, isByName: named !== undefined }];
+      const seen = {
+        protocol,
+        address,
+        token,
+        isEncrypted,
+        idleMs,
+        isSubscribed,
+        isByName: named !== undefined,
+      };
+      const isNodeClient = uses.every((use) => "isNodeClient" in use && use.isNodeClient);
+      return [isNodeClient ? { ...seen, isNodeClient } : seen];
     });
   }
 
@@ -277,7 +291,13 @@ export class Clients {
     return client;
   }
 
-  #usesOf(client: Client, { request, rights }: Requester, consumed: Consumed): readonly Use[] {
+  #usesOf(client: Client, requester: Requester, consumed: Consumed): readonly Use[] {
+    const uses = this.#visibleUses(client, requester, consumed);
+    for (const use of uses) use.isNodeClient &&= nodeClient.test(requester.request.userAgent ?? "");
+    return uses;
+  }
+
+  #visibleUses(client: Client, { request, rights }: Requester, consumed: Consumed): readonly Use[] {
     if (onlyLooks(request)) return [];
     const { namespace } = consumed;
     const isNamed = "service" in consumed;
@@ -304,7 +324,7 @@ export class Clients {
       if (kind === "prefixes") this.#completeSinceMs = client.atMs;
       return null;
     }
-    const use = known ?? { atMs: 0, subscriptions: 0, byProgram: null, byTool: null };
+    const use = known ?? { atMs: 0, subscriptions: 0, byProgram: null, byTool: null, isNodeClient: true };
     use.atMs = client.atMs;
     if (known !== undefined) return use;
     uses.set(key, use);

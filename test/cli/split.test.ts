@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { doubtsInWords, followingOf, sharesOf } from "../../src/api/diagnosis/split.ts";
 import type { ClusterClient } from "../../src/api/types.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
+import { Registry } from "../../src/client/registry.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { rollcall } from "./commands.ts";
 import { servedMember } from "./served-member.ts";
@@ -54,6 +55,22 @@ test("split and doctor name a consumer that ignores the split, and the share tha
 
   expect((await rollcall("split", "pay", "--clear", "-s", url)).noted).toBe("");
   expect((await rollcall("doctor", "-s", url)).printed).toContain("All is well");
+});
+
+test.each([
+  { other: "a script", userAgent: "python-requests/2.32" },
+  { other: "a link", userAgent: "rollcall-client (link old)" },
+])("split trusts the Node client, until $other reads from the same address", async ({ userAgent }) => {
+  const { url } = await servedMember();
+  await rollcall("register", "pay", "a1", "--host", "h", "--port", "1", "--version", "v2", "-s", url);
+  await using registry = new Registry({ servers: url, clientName: "linker" });
+  await registry.service("pay").ready();
+  const doubt = "only if they use the Node client: 127.0.0.1 (native)";
+  expect(await rollcall("split", "pay", "v2=1", "-s", url)).toMatchObject({ status: 0, noted: "" });
+  await fetch(`${url}/v1/services/other/instances`, { headers: { "user-agent": userAgent } });
+  expect((await rollcall("split", "pay", "-s", url)).noted).toBe("");
+  await fetch(`${url}/v1/services/pay/instances`, { headers: { "user-agent": userAgent } });
+  expect((await rollcall("split", "pay", "-s", url)).noted).toContain(doubt);
 });
 
 const shares = sharesOf(

@@ -68,10 +68,10 @@ export function percentInWords(percent: number): string {
 
 type Following = NonNullable<ClusterClient["followsSplit"]>;
 
-/** `hasWeights`: whether lists show splits as weights. Members cannot see how a client balances. */
-export function followingOf(protocol: string, hasWeights: boolean): Following {
+/** `hasWeights`: whether lists show splits as weights. Members cannot see how another client balances. */
+export function followingOf(protocol: string, hasWeights: boolean, isNodeClient = false): Following {
   if (protocol === "xds") return "always";
-  if (protocol === "native") return "ifNodeClient";
+  if (protocol === "native") return isNodeClient ? "always" : "ifNodeClient";
   return hasWeights && ["nacos", "consul", "dns"].includes(protocol) ? "ifWeighted" : "never";
 }
 

@@ -269,7 +269,7 @@ export interface SeenPoller extends Pick<
   readonly isWatching: boolean;
 }
 
-/** A client as one member has seen it. In a list of consumers, the last three fields are about that service. */
+/** A client as one member has seen it. In a list of consumers, the fields from `idleMs` on are about that service. */
 export interface SeenClient {
   readonly protocol: string;
   readonly address: string;
@@ -281,6 +281,8 @@ export interface SeenClient {
   readonly isSubscribed: boolean;
   /** False if it has only read lists of many services. */
   readonly isByName: boolean;
+  /** Only for a consumer, if all its reads came from our Node client. Members before 1.3 never say so. */
+  readonly isNodeClient?: true;
 }
 
 /** The listeners of one subject, or those at one address. */

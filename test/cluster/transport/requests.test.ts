@@ -154,6 +154,14 @@ test.each(replies)("a reply is the same after encoding and decoding: $kind", (re
   expect(decodeResponse(encodeResponse(reply, protocolRange.max), frameBytesMax)).toEqual(reply);
 });
 
+test("the mark of the Node client is sent only to a member whose protocol has it", () => {
+  const security = { completeMs: 1, tlsOptional: [], hasTokens: false };
+  const client = { ...seenClient, protocol: "native", isEncrypted: false };
+  const reply: PeerResponse = { kind: "clients", clients: [{ ...client, isNodeClient: true }], security };
+  expect(decodeResponse(encodeResponse(reply, 4), frameBytesMax)).toEqual(reply);
+  expect(encodeResponse(reply, 3)).toEqual(encodeResponse({ ...reply, clients: [client] }, 3));
+});
+
 test("weaknesses are sent only to a member whose protocol has them", () => {
   const weaknesses = [{ member: "n1", peer: "n2", cause: "secret", detail: "refused" }] as const;
   const report = { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [] };

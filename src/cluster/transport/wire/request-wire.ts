@@ -28,6 +28,8 @@ const healthFromWire = { well: "up", unsure: "unknown", troubled: "down" } as co
 
 /** The first version of the protocol whose responses have weaknesses. */
 const weaknessesProtocol = 4;
+/** The first version whose lists of consumers mark the Node client. */
+const nodeClientProtocol = 4;
 
 export function encodeRequest(request: PeerRequest): Buffer {
   return encodeFrame(encode(requestToArray(request)));
@@ -119,10 +121,11 @@ function readChange(fields: FieldReader): MembershipChange {
 // ------------------------------------------------------------------ responses
 
 export function responseToArray(response: PeerResponse, protocol: number): readonly unknown[] {
-  return [response.kind, ...responseFields(response, protocol >= weaknessesProtocol)];
+  return [response.kind, ...responseFields(response, protocol)];
 }
 
-function responseFields(response: PeerResponse, hasWeaknesses: boolean): readonly unknown[] {
+function responseFields(response: PeerResponse, protocol: number): readonly unknown[] {
+  const hasWeaknesses = protocol >= weaknessesProtocol;
   switch (response.kind) {
     case "committed":
       return [response.term, response.index, response.results.map(resultToArray)];
@@ -141,7 +144,7 @@ function responseFields(response: PeerResponse, hasWeaknesses: boolean): readonl
     case "watches":
       return [response.reached];
     case "clients":
-      return clientsFields(response);
+      return clientsFields(response, protocol);
     case "listeners":
       return [response.listeners?.map(listenerFields) ?? null];
     case "report":
@@ -212,10 +215,16 @@ const rejectReasons = Object.keys({
   malformed: true,
 } satisfies Record<PeerRejectReason, true>) as PeerRejectReason[];
 
-function clientsFields({ clients, security, pollers, credentials }: ClientsReport): readonly unknown[] {
-  const listed = clients.map(({ protocol, address, token, idleMs, isSubscribed, isByName, isEncrypted }) => {
+function clientsFields(
+  { clients, security, pollers, credentials }: ClientsReport,
+  protocolVersion: number,
+): readonly unknown[] {
+  const listed = clients.map((client) => {
+    const { protocol, address, token, idleMs, isSubscribed, isByName, isEncrypted, isNodeClient } = client;
     const fields = [protocol, address, token, idleMs, isSubscribed, isByName];
-    return security === null || isEncrypted === null ? fields : [...fields, isEncrypted];
+    if (security === null || isEncrypted === null) return fields;
+    const isMarked = isNodeClient === true && protocolVersion >= nodeClientProtocol;
+    return isMarked ? [...fields, isEncrypted, true] : [...fields, isEncrypted];
   });
   if (security === null) return [listed];
   const fields = [listed, security.completeMs, security.tlsOptional, security.hasTokens];
@@ -295,6 +304,7 @@ function readClient(fields: FieldReader): SeenClient {
     isSubscribed: fields.boolean(),
     isByName: fields.boolean(),
     isEncrypted: fields.hasMore() ? fields.boolean() : null,
+    ...(fields.hasMore() && fields.boolean() && { isNodeClient: true }),
   };
 }
 

@@ -38,7 +38,7 @@ export const listClients: Endpoint = read({
     const { administration, usage } = caller.view;
     const { instances } = usage.of("token", anonymousName);
     return json(200, {
-      ...listOf(byMember, shown, limit, false),
+      ...listOf(byMember, shown, limit, null),
       ...(administration.tokens.anonymous !== null && {
         withoutToken: { ...openAccessOf(byMember, seen.filter(hasNoToken)), instances },
       }),
@@ -58,13 +58,8 @@ export const listConsumers: Endpoint = read({
   responses,
   handle: async ({ caller, namespace, params: { service }, query: { limit } }) => {
     const byMember = await caller.cluster.clients({ namespace, service });
-    const list = listOf(byMember, seenBy(byMember), limit, true);
     const hasWeights = isInForce("splitsInWeights", caller.view);
-    const clients = list.clients.map((one) => ({
-      ...one,
-      followsSplit: followingOf(one.protocol, hasWeights),
-    }));
-    return json(200, { ...list, clients } satisfies ClientList);
+    return json(200, listOf(byMember, seenBy(byMember), limit, { hasWeights }));
   },
 });
 
@@ -127,11 +122,12 @@ function endingCredentialsOf(byMember: ClientsByMember): ClientList["endingCrede
   return { inUse, completeInMs: Math.ceil(Math.max(unsureMs, showingWindowMs - completeMs)) };
 }
 
+/** `asConsumers`: null for the list of all clients. */
 function listOf(
   byMember: ClientsByMember,
   seen: readonly Seen[],
   limit: number,
-  areConsumers: boolean,
+  asConsumers: { readonly hasWeights: boolean } | null,
 ): ClientList {
   const groups = Map.groupBy(seen, keyOf);
   const idleMsOf = (same: readonly SeenClient[]): number => Math.min(...same.map(({ idleMs }) => idleMs));
@@ -145,6 +141,7 @@ function listOf(
     .map(({ same, rank }): ClusterClient => {
       const { protocol, address, token, isEncrypted } = same[0]!;
       const reads = same.some(({ isByName }) => isByName) ? "service" : "list";
+      const isNodeClient = same.every((one) => one.isNodeClient === true);
       return {
         protocol,
         address,
@@ -153,7 +150,10 @@ function listOf(
         members: same.map(({ member }) => member),
         lastSeenAt: new Date(nowMs - idleMsOf(same)).toISOString(),
         subscribed: rank === -1,
-        reads: areConsumers ? reads : undefined,
+        ...(asConsumers !== null && {
+          reads,
+          followsSplit: followingOf(protocol, asConsumers.hasWeights, isNodeClient),
+        }),
       };
     });
   return {
