@@ -79,7 +79,10 @@ export class Shutdown {
     await Promise.all(leavers.map((leave) => leave()));
     this.#isLeaving = false;
     const fatal = this.#fatal;
-    if (fatal !== undefined) this.#clock.after(endsByItselfMs, () => this.#end(fatal.signal));
+    if (fatal === undefined) return;
+    // In two halves, so that one stall of the machine does not use up the time.
+    const halfMs = endsByItselfMs / 2;
+    this.#clock.after(halfMs, () => this.#clock.after(halfMs, () => this.#end(fatal.signal)));
   }
 
   #end(signal: NodeJS.Signals): void {
