@@ -231,6 +231,8 @@ export class LinkProcess {
           loggedAt = clock.now();
         }
       }
+      // After a failure, either report may be listed.
+      registered = "";
       try {
         await registration.update(change, { signal });
         registered = JSON.stringify(change);

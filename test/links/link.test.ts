@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { problemsOfService } from "../../src/api/diagnosis/service.ts";
 import { parseAddress } from "../../src/links/address.ts";
 import { dryRun } from "../../src/links/operations.ts";
@@ -268,4 +268,24 @@ test.for([
   startLink(context, { url: `consul://${host}:${consul.port}` });
   await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
   expect((await consul.read("/health/service/web?passing")).body).toEqual([]);
+});
+
+test("a link that returns to its last report after a failed write registers that report again", async () => {
+  const [home, west] = await Promise.all([serve(), serve()]);
+  const context = linkContext(home.url, "west");
+  startLink(context, { url: west.url.replace("http", "rollcall") });
+  const copies = async (): Promise<number | undefined> =>
+    (await statusOf(context))?.report?.flows.reduce((sum, flow) => sum + (flow.copies ?? 0), 0);
+  await expect.poll(copies).toBe(0);
+  const registration = context.registry.registrations[0]!;
+  const update = registration.update.bind(registration);
+  // The report is committed, but the link does not learn that.
+  vi.spyOn(registration, "update").mockImplementation(async (change) => {
+    await update(change);
+    throw new Error("the response was lost");
+  });
+  await west.register("a1", at(1));
+  await expect.poll(copies).toBe(1);
+  await west.ask("DELETE", "/v1/services/web/instances/a1");
+  await expect.poll(copies).toBe(0);
 });
