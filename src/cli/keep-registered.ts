@@ -28,6 +28,9 @@ export function openRegistry({ connection }: Context): Registry {
   registry.on("lost", (registration) =>
     note(`${writeInstance(registration)} is not listed now; registering it again ...`),
   );
+  registry.on("refused", (registration, error) =>
+    note(`A request for ${writeInstance(registration)} was refused: ${failureInWords(error)}`),
+  );
   registry.on("regained", (registration) => note(`${writeInstance(registration)} is listed again.`));
   registry.on("superseded", (registration) =>
     note(
@@ -53,7 +56,10 @@ export async function keepRegistered(context: Context, declaration: Declaration)
   const listed = registration.ready().then(({ instance }) => {
     context.printDone(`${name} is registered until Ctrl-C.`, { instance });
   });
-  await Promise.race([stopRequested, listed.then(() => stopRequested)]);
-  await registry.close();
+  try {
+    await Promise.race([stopRequested, listed.then(() => stopRequested)]);
+  } finally {
+    await registry.close();
+  }
   note(`${name} deregistered.`);
 }

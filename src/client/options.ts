@@ -7,7 +7,7 @@ import type { ElectionOptions } from "./provider/election.ts";
 import { RegistryError } from "./errors.ts";
 import type { ListeningServer } from "./provider/listening-server.ts";
 import type { Addresses } from "./memory-registry.ts";
-import type { HealthCheck } from "./provider/registration.ts";
+import type { HealthCheck } from "./provider/health.ts";
 import type { ShutDownOptions } from "./provider/stopping.ts";
 import type { ServiceOptions } from "./discovery/service.ts";
 import type { TlsOptions, Token } from "./cluster/transport.ts";
@@ -84,8 +84,10 @@ interface OptionsOf {
   readonly shutDown: ShutDownOptions;
 }
 
-/** TypeScript reports an option that is missing here. */
-const optionsOf: { readonly [Call in keyof OptionsOf]: Readonly<Record<keyof OptionsOf[Call], true>> } = {
+/** TypeScript reports an option that is missing here, and a test one that the manual lacks. */
+export const optionsOf: {
+  readonly [Call in keyof OptionsOf]: Readonly<Record<keyof OptionsOf[Call], true>>;
+} = {
   "new Registry": {
     servers: true,
     addresses: true,

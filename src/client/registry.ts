@@ -20,7 +20,8 @@ import { MemoryRegistry } from "./memory-registry.ts";
 import { checkOptions, type Declaration, type RegistryOptions } from "./options.ts";
 import { defaultId, ownAddress } from "./provider/own-address.ts";
 import { discoverParameters, instancePath, instancesPath, queryString, revisionOf } from "./cluster/paths.ts";
-import { Registration } from "./provider/registration.ts";
+import { Registration, type Removal } from "./provider/registration.ts";
+import { warnOfRefusal } from "./refusals.ts";
 import { Renewer } from "./provider/renewer.ts";
 import { SavedLists } from "./discovery/saved-lists.ts";
 import { Service, type Ejection, type ServiceOptions } from "./discovery/service.ts";
@@ -49,12 +50,8 @@ export type { ListeningServer } from "./provider/listening-server.ts";
 export type { Addresses } from "./memory-registry.ts";
 export type { Declaration, RegistryOptions } from "./options.ts";
 export type { Candidate, PickRequest, Policy, PolicyFunction } from "./calls/policies.ts";
-export type {
-  HealthCheck,
-  Registration,
-  RegistrationEvents,
-  RegistrationState,
-} from "./provider/registration.ts";
+export type { HealthCheck } from "./provider/health.ts";
+export type { Registration, RegistrationEvents, RegistrationState } from "./provider/registration.ts";
 export type {
   Ejection,
   Picked,
@@ -92,6 +89,8 @@ export interface RegistryEnvironment {
   readonly session?: string;
   readonly signals?: SignalSource;
   readonly drainObserver?: DrainObserver;
+  /** Takes the place of HTTP. */
+  readonly transport?: Transport;
 }
 
 /** The events of all registrations and services, with the one that they are about first. */
@@ -101,6 +100,7 @@ export interface RegistryEvents {
   lost: [registration: Registration, reason: "lease_ended" | "not_registered"];
   regained: [registration: Registration, instance: Instance];
   superseded: [registration: Registration];
+  refused: [registration: Registration, error: RegistryError];
   attempt: [service: Service, attempt: Attempt];
   ejected: [service: Service, ejection: Ejection];
 }
@@ -128,6 +128,10 @@ export class Registry extends EventEmitter<RegistryEvents> {
   readonly #shutdown: Shutdown | undefined;
   readonly #saved: SavedLists | undefined;
   readonly #registrations = new Set<Registration>();
+  /** By the path of the instance. */
+  readonly #removals = new Map<string, Removal>();
+  /** By error code: the last registration that has caused a warning. */
+  readonly #warned = new Map<string, Registration>();
   readonly #leaderships = new Set<Leadership>();
   readonly #campaigns: Campaigns;
   #stopping: Stopping | undefined;
@@ -158,7 +162,10 @@ export class Registry extends EventEmitter<RegistryEvents> {
         attemptTimeoutMs = 2_000,
       } = options;
       const { clock = keepsProcessAlive ? systemClock : backgroundClock } = environment;
-      const transport = memory ?? new HttpTransport({ token, tls, clientName, keepsProcessAlive, clock });
+      const transport =
+        environment.transport ??
+        memory ??
+        new HttpTransport({ token, tls, clientName, keepsProcessAlive, clock });
       return new ClusterClient({ transport, members, clock, random, timeoutMs, attemptTimeoutMs });
     };
     this.#cluster = clusterFor(true);
@@ -188,12 +195,18 @@ export class Registry extends EventEmitter<RegistryEvents> {
     const address = server === undefined ? undefined : await addressOf(server, this.#clock);
     const { host: namedHost = address?.host, port = address?.port ?? 0, scheme = address?.scheme } = given;
     const host = namedHost ?? (await this.#ownHost());
+    // The registry may have been closed meanwhile.
+    this.#mustBeOpen();
+    const name = { namespace, service, id: id ?? `${defaultId(host, port)}-${this.#session.slice(0, 6)}` };
+    // It could remove the new registration.
+    this.#removals.get(instancePath(name))?.abandon();
     const registration = new Registration(
       {
         cluster: this.#cluster,
         background: this.#background,
         renewer: this.#renewer,
         session: this.#session,
+        isIdPrivate: id === undefined,
         hasPresence: this.#registrations.size < presencesMax,
         server,
         health,
@@ -203,32 +216,20 @@ export class Registry extends EventEmitter<RegistryEvents> {
         shutDown: (leaver) =>
           new Stopping(this.#clock, this.#options, () => [leaver], Promise.resolve()).done,
         wrote: (cluster, revision) => this.#wrote(cluster, revision),
-        ended: (ended) => this.#ended(this.#registrations, ended),
+        ended: (ended, removal) => {
+          this.#ended(this.#registrations, ended);
+          if (removal !== undefined) this.#keepRemoving(instancePath(name), removal);
+        },
       },
-      { namespace, service, id: id ?? `${defaultId(host, port)}-${this.#session.slice(0, 6)}` },
+      name,
       { ...given, host, port, scheme },
     );
-    registration.on("waiting", (error) => {
-      if (!this.emit("waiting", registration, error))
-        warn("NOT_REGISTERED", registration, "is not registered yet, and is tried again until it is", error);
-    });
-    registration.on("registered", (instance) => this.emit("registered", registration, instance));
-    registration.on("lost", (reason) => this.emit("lost", registration, reason));
-    registration.on("regained", (instance) => this.emit("regained", registration, instance));
-    registration.on("superseded", () => {
-      const isHeard = this.emit("superseded", registration) || registration.listenerCount("superseded") > 1;
-      if (!isHeard)
-        warn(
-          "SUPERSEDED",
-          registration,
-          "is registered by another process now, so this process is not listed until the other one leaves",
-        );
-    });
+    this.#passEventsOn(registration);
     this.#begun(this.#registrations, registration);
     try {
       await registration.start(options);
     } catch (error) {
-      await registration.close();
+      await registration.close({ signal: options.signal });
       throw error;
     }
     return registration;
@@ -354,6 +355,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
     this.#closed.abort(new RegistryError("closed", "this Registry was closed"));
     const items = [...this.#registrations, ...this.#leaderships];
     await Promise.all([this.#campaigns.idle(), ...items.map((item) => item.close())]);
+    for (const removal of this.#removals.values()) removal.abandon();
     await Promise.all([...this.#services.values()].map((service) => service.stop()));
     await this.#saved?.close();
     for (const transport of this.#transports) transport.close();
@@ -377,6 +379,41 @@ export class Registry extends EventEmitter<RegistryEvents> {
     this.#stopping = new Stopping(this.#clock, this.#options, leavers, resigned, this.#drainObserver);
     this.#campaigns.suspend(this.#stopping.done);
     return this.#stopping;
+  }
+
+  /** The events that need attention become warnings if the application does not listen to them. */
+  #passEventsOn(registration: Registration): void {
+    registration.on("waiting", (error) => {
+      if (!this.emit("waiting", registration, error))
+        warn("NOT_REGISTERED", registration, "is not registered yet, and is tried again until it is", error);
+    });
+    registration.on("registered", (instance) => this.emit("registered", registration, instance));
+    registration.on("lost", (reason) => this.emit("lost", registration, reason));
+    registration.on("regained", (instance) => this.emit("regained", registration, instance));
+    registration.on("superseded", () => {
+      const isHeard = this.emit("superseded", registration) || registration.listenerCount("superseded") > 1;
+      if (!isHeard)
+        warn(
+          "SUPERSEDED",
+          registration,
+          "is registered by another process now, so this process is not listed until the other one leaves",
+        );
+    });
+    registration.on("refused", (error) => {
+      if (this.emit("refused", registration, error) || registration.listenerCount("refused") > 1) return;
+      // An ended token is one cause, however many instances it has.
+      const other = this.#warned.get(error.code);
+      if (other !== registration && other?.state !== "closed" && other?.lastError?.code === error.code)
+        return;
+      this.#warned.set(error.code, registration);
+      warnOfRefusal(`${registration.service}/${registration.id}`, error);
+    });
+  }
+
+  #keepRemoving(path: string, removal: Removal): void {
+    this.#removals.get(path)?.abandon();
+    this.#removals.set(path, removal);
+    void removal.done.then(() => this.#removals.get(path) === removal && this.#removals.delete(path));
   }
 
   async #read<Body>(path: string, query: DiscoverQuery): Promise<Answer<Body>> {

@@ -102,7 +102,11 @@ export class Supervisor {
         // The same after a restart, so that an override stays.
         const id = declaration.id ?? defaultId(host, declaration.port);
         const registration = await this.#registry.register({ ...declaration, id }, { signal: end });
-        await registration.ready({ signal: end });
+        await registration.ready({ signal: end }).catch(async (error: unknown) => {
+          // After a refusal, the next round registers again.
+          if (!end.aborted) await registration.close();
+          throw error;
+        });
         return note(`Registered as ${writeInstance({ service: declaration.service, id })}.`);
       } catch (error) {
         if (end.aborted) return;

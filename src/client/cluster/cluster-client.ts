@@ -100,7 +100,7 @@ export class ClusterClient {
   readonly clock: Clock;
   readonly random: () => number;
   readonly attemptTimeoutMs: number;
-  readonly #timeoutMs: number;
+  readonly timeoutMs: number;
   readonly #budget: RetryBudget;
 
   constructor(options: ClusterClientOptions) {
@@ -109,7 +109,7 @@ export class ClusterClient {
     this.clock = options.clock;
     this.random = options.random;
     this.attemptTimeoutMs = options.attemptTimeoutMs;
-    this.#timeoutMs = options.timeoutMs;
+    this.timeoutMs = options.timeoutMs;
     this.#budget = new RetryBudget(options.clock);
   }
 
@@ -144,7 +144,7 @@ export class ClusterClient {
     const { clock, members } = this;
     const waitMs = call.waitMs ?? 0;
     const firstSentAt = clock.now();
-    const deadline = firstSentAt + (call.timeoutMs ?? this.#timeoutMs) + waitMs;
+    const deadline = firstSentAt + (call.timeoutMs ?? this.timeoutMs) + waitMs;
     const attemptMs = (call.attemptTimeoutMs ?? this.attemptTimeoutMs) + waitMs;
     this.#budget.noteCall();
     /** The attempts under way, by member. */
@@ -182,6 +182,9 @@ export class ClusterClient {
         if (open.size === 0) askAt = clock.now();
         continue;
       }
+      // A member that refuses the token has not looked at what became of an earlier attempt.
+      if (maybeApplied && (result.status === 401 || result.status === 403))
+        throw result.withOutcome("unknown");
       if (!result.retryable || (isOnce && result.outcome === "unknown")) throw result;
       failures += 1;
       maybeApplied ||= result.outcome === "unknown";

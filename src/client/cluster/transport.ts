@@ -12,6 +12,7 @@ import type { Readable } from "node:stream";
 import { cleanToken, tokenRule } from "../../base/lib/access-token.ts";
 import { connectionFailure } from "../../base/lib/connection-failure.ts";
 import { backgroundClock, clock as systemClock, type Clock } from "../lib/clock.ts";
+import { Deadline, until } from "../lib/waiting.ts";
 
 /**
  * Not an import: that reads all properties of node:http, and the one named WebSocket loads a second HTTP client. Every
@@ -135,9 +136,28 @@ export class HttpTransport implements Transport {
     this.#https?.destroy();
   }
 
-  async #headers({ headers, body }: MemberRequest): Promise<Record<string, string>> {
-    const { token, clientName } = this.#options;
-    const bearer = typeof token === "function" ? await token() : token;
+  /** A token function gets as much time as the request. */
+  async #token(exchange: MemberRequest): Promise<string | undefined> {
+    const { token } = this.#options;
+    const given = typeof token === "function" ? token() : token;
+    if (typeof given !== "object") return given;
+    const deadline = new Deadline(this.#clock);
+    deadline.set(exchange.timeoutMs);
+    const limit = AbortSignal.any([deadline.signal, ...(exchange.signal ? [exchange.signal] : [])]);
+    const result = await until(
+      limit,
+      Promise.resolve(given).then((bearer) => ({ bearer })),
+    ).finally(() => deadline.cancel());
+    exchange.signal?.throwIfAborted();
+    if (result !== undefined) return result.bearer;
+    const reason = `the token function has not returned within ${Math.round(exchange.timeoutMs)} ms`;
+    throw new TransportError("timeout", exchange, reason, false);
+  }
+
+  async #headers(exchange: MemberRequest): Promise<Record<string, string>> {
+    const { headers, body } = exchange;
+    const { clientName } = this.#options;
+    const bearer = await this.#token(exchange);
     return {
       accept: "application/json, application/problem+json",
       "user-agent": `rollcall-client (${clientName.replaceAll(/[^\x20-\x7e]/g, "?")})`,

@@ -12,6 +12,7 @@ import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { RegistryError } from "../errors.ts";
 import { InstanceSet } from "./instance-set.ts";
 import { instancesPath, queryString, revisionOf } from "../cluster/paths.ts";
+import { asRegistryError, isRefusal, Trouble, warnOfRefusal } from "../refusals.ts";
 import type { SavedLists } from "./saved-lists.ts";
 import type { Instance, ServiceList } from "../types.ts";
 import { watch } from "./watch.ts";
@@ -23,6 +24,8 @@ export interface ListListener {
   readonly loads: (loads: ReadonlyMap<string, number>) => void;
   /** A member confirmed that the list is current. */
   readonly confirmed: () => void;
+  /** The registry refuses to give the list. */
+  readonly refused: () => void;
 }
 
 /** Where the newest list came from. */
@@ -54,6 +57,7 @@ export class ListUpdater {
   #confirmedAt = Number.NEGATIVE_INFINITY;
   #watchAgainAt = Number.NEGATIVE_INFINITY;
   #lastError: unknown = null;
+  readonly #polls = new Trouble();
 
   constructor(
     cluster: ClusterClient,
@@ -87,6 +91,11 @@ export class ListUpdater {
     return this.#lastError;
   }
 
+  /** Null unless the registry refuses to give the list. */
+  get refusal(): RegistryError | null {
+    return isRefusal(this.#polls.error) ? this.#polls.error : null;
+  }
+
   /** Runs until `close`. Never rejects. */
   async run(): Promise<void> {
     const { signal } = this.#stop;
@@ -106,6 +115,12 @@ export class ListUpdater {
           const isRefused = error instanceof RegistryError && !error.retryable;
           this.#watchAgainAt = clock.now() + (isRefused ? watchAgainAfterMs : pollPauseMs);
           continue;
+        }
+        // Only a poll counts: a cluster or a proxy may refuse watches alone.
+        const refusal = asRegistryError(error);
+        if (this.#polls.failed(refusal)) {
+          warnOfRefusal(`the list of ${this.#service.name}`, refusal);
+          this.#listener.refused();
         }
         failures += 1;
         await sleep(clock, fullJitter(failures, failureBounds, random), signal).catch(() => {});
@@ -206,6 +221,7 @@ export class ListUpdater {
   #learned(source: ListSource, staleMs: number | null, hasChanged: boolean): void {
     const isFirst = this.#known === null;
     this.#source = source;
+    this.#polls.succeeded();
     if (hasChanged || isFirst) {
       const { split } = this.#set;
       this.#saved?.save(this.#service, this.#all, split);

@@ -108,6 +108,7 @@ export class Service extends EventEmitter<ServiceEvents> {
   readonly #balancer: Balancer;
   readonly #called: CalledService;
   readonly #closed = new AbortController();
+  readonly #refusals = new EventEmitter<{ refused: [] }>().setMaxListeners(0);
   #instances: readonly Instance[] = [];
   #isStale = false;
   #cancelStale: Cancel = () => {};
@@ -147,6 +148,7 @@ export class Service extends EventEmitter<ServiceEvents> {
         changed: (all, split) => this.#changed(all, split),
         loads: (loads) => this.#balancer.updateLoads(loads),
         confirmed: () => this.#confirmed(),
+        refused: () => this.#refusals.emit("refused"),
       },
     );
     this.#running = this.#updater.run();
@@ -170,7 +172,7 @@ export class Service extends EventEmitter<ServiceEvents> {
 
   /**
    * Waits for the first list, and until it has `min` instances (default 1). Rejects with a RegistryError
-   * `timeout` after `timeoutMs`.
+   * `timeout` after `timeoutMs`, or at once with the registry's refusal.
    */
   async ready(
     options: {
@@ -277,6 +279,7 @@ export class Service extends EventEmitter<ServiceEvents> {
   }
 
   #nobody(): RegistryError {
+    if (this.#updater.refusal !== null) return this.#updater.refusal;
     const why = this.#instances.length === 0 ? "no instance is listed" : "every listed instance has weight 0";
     return new RegistryError("no_instances", `${this.name}: ${why}`, { retryable: true });
   }
@@ -311,15 +314,19 @@ export class Service extends EventEmitter<ServiceEvents> {
       let cancel: Cancel = () => {};
       const finish = (settle: () => void): void => {
         this.off("change", check);
+        this.#refusals.off("refused", check);
         stop.removeEventListener("abort", giveUp);
         cancel();
         settle();
       };
       const check = (): void => {
+        const { refusal } = this.#updater;
         if (isMet()) finish(() => resolve(true));
+        else if (refusal !== null) finish(() => reject(refusal));
       };
       const giveUp = (): void => finish(() => reject(stop.reason as Error));
       this.on("change", check);
+      this.#refusals.on("refused", check);
       stop.addEventListener("abort", giveUp);
       cancel = this.#parts.clock.after(timeoutMs, () => finish(() => resolve(false)));
       if (stop.aborted) giveUp();

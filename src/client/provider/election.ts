@@ -11,11 +11,12 @@ import { randomUUID } from "node:crypto";
 import { fullJitter } from "../../base/lib/backoff.ts";
 import { untilFree } from "./claim.ts";
 import { sleep } from "../lib/clock.ts";
-import type { ClusterClient } from "../cluster/cluster-client.ts";
+import type { Answer, ClusterClient } from "../cluster/cluster-client.ts";
 import { RegistryError } from "../errors.ts";
 import { Lease } from "./lease.ts";
-import { instancePath, queryString, type InstanceName } from "../cluster/paths.ts";
+import { instancePath, instancesPath, queryString, type InstanceName } from "../cluster/paths.ts";
 import type { Renewable, Renewer } from "./renewer.ts";
+import { isRefusal, Trouble, warnOfRefusal } from "../refusals.ts";
 import type { RegisterResponse } from "../types.ts";
 
 export interface ElectionOptions {
@@ -42,31 +43,40 @@ const safetyShareOfTtl = 0.1;
 const retryBounds = { firstMs: 100, maxMs: 5_000 };
 
 export class Leadership {
-  /** Higher than that of every leader before. */
+  /** Higher than that of every leader before, unless the cluster was created again without a backup. */
   readonly token: number;
   readonly #parts: ElectionParts;
   readonly #name: InstanceName;
   readonly #renewable: Renewable;
   readonly #lease: Lease;
+  /** The cluster that has counted the token. */
+  readonly #cluster: string;
+  readonly #renewals = new Trouble();
   readonly #over = new AbortController();
 
   /** Not for users: `Registry.elect` makes it. */
-  constructor(
-    parts: ElectionParts,
-    name: InstanceName,
-    { instance, renewAfterMs }: RegisterResponse,
-    sentAt: number,
-  ) {
+  constructor(parts: ElectionParts, name: InstanceName, claim: Answer<RegisterResponse>) {
+    const { instance, renewAfterMs } = claim.body;
+    const sentAt = claim.firstSentAt;
     const ttlMs = instance.ttlMs * (1 - safetyShareOfTtl);
     this.token = instance.incarnation;
     this.#parts = parts;
     this.#name = name;
+    this.#cluster = claim.source.cluster;
     this.#lease = new Lease(parts.cluster.clock, () => this.#end("its lease expired"));
     this.#renewable = {
       name,
       incarnation: () => this.token,
       ttlMs: () => instance.ttlMs,
-      renewed: (renewalSentAt) => this.#lease.granted(renewalSentAt, ttlMs),
+      renewed: (renewalSentAt, cluster) => {
+        // In another cluster, the same incarnation can be the claim of another process.
+        if (cluster !== this.#cluster) return this.#end("the cluster was replaced");
+        this.#renewals.succeeded();
+        this.#lease.granted(renewalSentAt, ttlMs);
+      },
+      failed: (error) => {
+        if (this.#renewals.failed(error)) warnOfRefusal(`the leadership of ${name.service}`, error);
+      },
       refused: (code) => this.#end(code),
     };
     this.#lease.granted(sentAt, ttlMs);
@@ -85,25 +95,35 @@ export class Leadership {
   async close(): Promise<void> {
     if (this.signal.aborted) return;
     this.#end("it was closed");
-    await this.#parts.cluster
-      .call({
-        method: "DELETE",
-        path: instancePath(this.#name),
-        query: queryString({ incarnation: this.token }),
-        idempotencyKey: randomUUID(),
-      })
-      .catch(() => {});
+    await this.#resign().catch(() => {});
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
 
+  async #resign(): Promise<void> {
+    const { cluster } = this.#parts;
+    const { namespace, service } = this.#name;
+    // A new cluster may have given the same token to the next leader, whose claim must stay.
+    const { source } = await cluster.call({ method: "GET", path: instancesPath(namespace, service) });
+    if (source.cluster !== this.#cluster) return;
+    await cluster.call({
+      method: "DELETE",
+      path: instancePath(this.#name),
+      query: queryString({ incarnation: this.token }),
+      idempotencyKey: randomUUID(),
+    });
+  }
+
   #end(why: string): void {
     if (this.signal.aborted) return;
     this.#parts.renewer.remove(this.#renewable);
     this.#lease.dropped();
-    this.#over.abort(new RegistryError("closed", `the leadership of ${this.#name.service} is over: ${why}`));
+    const cause = this.#renewals.error ?? undefined;
+    const refusal = isRefusal(cause) ? `, after ${cause.message}` : "";
+    const message = `the leadership of ${this.#name.service} is over: ${why}${refusal}`;
+    this.#over.abort(new RegistryError("closed", message, { cause }));
     this.#parts.ended(this);
   }
 }
@@ -132,7 +152,7 @@ export async function elect(
         body: { host, port: 0, ttlMs, session: randomUUID() },
         idempotencyKey: randomUUID(),
       });
-      const leadership = new Leadership(parts, name, response.body, response.firstSentAt);
+      const leadership = new Leadership(parts, name, response);
       // A slow response can come after the lease has ended.
       const isLate = cluster.clock.now() >= response.firstSentAt + ttlMs * (1 - safetyShareOfTtl);
       if (!isLate && !signal.aborted) return leadership;

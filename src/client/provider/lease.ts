@@ -23,7 +23,15 @@ export class Lease {
   /** A grant never shortens the lease: responses may overtake each other. */
   granted(sentAt: number, ttlMs: number): void {
     const endsAt = sentAt + ttlMs;
-    if (endsAt <= this.#endsAt) return;
+    if (endsAt > this.#endsAt) this.#endAt(endsAt);
+  }
+
+  /** The TTL has changed. */
+  shorten(endsAt: number): void {
+    if (endsAt < this.#endsAt) this.#endAt(endsAt);
+  }
+
+  #endAt(endsAt: number): void {
     this.#endsAt = endsAt;
     this.#cancel();
     this.#cancel = this.#clock.after(Math.max(0, endsAt - this.#clock.now()), this.#onEnd);

@@ -27,13 +27,13 @@ const refusedBounds = { firstMs: 60_000, maxMs: 600_000 };
 /**
  * Keeps the connection open until aborted. Never rejects.
  *
- * @param unknown Called when the registry does not know this registration any more.
+ * @param doubt Called when the registry does not know this registration any more, or refuses the token.
  */
 export async function keepPresence(
   { transport, members, clock, random }: ClusterClient,
   instance: InstanceName & { readonly incarnation: number },
   ttlMs: number,
-  unknown: () => void,
+  doubt: () => void,
   signal: AbortSignal,
 ): Promise<void> {
   const lingerMs = Math.min(lingerMsMax, Math.floor(ttlMs / 2));
@@ -54,6 +54,7 @@ export async function keepPresence(
         signal,
       });
       if (response.status >= 400 && response.status < 500 && response.status !== 429) bounds = refusedBounds;
+      if (response.status === 401 || response.status === 403) doubt();
       let cancel = (): void => {};
       const heard = (): void => {
         cancel();
@@ -63,7 +64,7 @@ export async function keepPresence(
         heard();
         for await (const line of linesOf(response.body, heard)) {
           const { attached } = JSON.parse(line) as { readonly attached?: readonly boolean[] };
-          if (attached?.[0] === false) return unknown();
+          if (attached?.[0] === false) return doubt();
           failures = 0;
         }
       } finally {

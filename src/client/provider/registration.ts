@@ -1,6 +1,6 @@
 /**
  * The handle of one registered instance. It keeps the instance registered until it is closed, and says when
- * it could not.
+ * it could not. It holds the lease, and leaves all writes to its reconciler.
  *
  * States:
  * - `registering`: no member has taken the registration yet. It goes on in the background.
@@ -12,38 +12,25 @@
  * - `closed`.
  */
 
-import { randomUUID } from "node:crypto";
-import { awaitConsumers, warnOfConsumers, type Polling } from "./drain.ts";
-import { clusterWaitMs, type DrainLimits, type Leaver } from "./stopping.ts";
-import { EventEmitter, once } from "node:events";
-import { fullJitter } from "../../base/lib/backoff.ts";
-import { endsWithin, sleep } from "../lib/clock.ts";
-import { untilFree } from "./claim.ts";
-import type { Answer, ClusterClient } from "../cluster/cluster-client.ts";
+import { EventEmitter, setMaxListeners } from "node:events";
+import type { InstanceName } from "../cluster/paths.ts";
 import { RegistryError } from "../errors.ts";
+import { endsWithin, sleep } from "../lib/clock.ts";
+import { soon } from "../lib/timers.ts";
+import { Deadline, deferred, until } from "../lib/waiting.ts";
+import { isRefusal, Trouble } from "../refusals.ts";
+import type { CallOptions, DeclarationChange, Instance, RegisterResponse } from "../types.ts";
+import { awaitConsumers, warnOfConsumers } from "./drain.ts";
+import { checkEveryMs, healthStatus, type HealthCheck } from "./health.ts";
 import { Lease } from "./lease.ts";
 import { onClosing, type ListeningServer } from "./listening-server.ts";
-import { instancePath, queryString, type InstanceName } from "../cluster/paths.ts";
 import { keepPresence } from "./presence.ts";
+import { Reconciler, type Owner, type ReconcilerParts } from "./reconciler.ts";
 import type { Renewable, Renewer } from "./renewer.ts";
-import { soon } from "../lib/timers.ts";
-import type {
-  CallOptions,
-  CheckDeclaration,
-  DeclarationChange,
-  Instance,
-  InstanceStatus,
-  RegisterResponse,
-} from "../types.ts";
+import type { DrainLimits, Leaver } from "./stopping.ts";
+import { Wanted } from "./wanted.ts";
 
 export type RegistrationState = "registering" | "registered" | "lost" | "superseded" | "closed";
-
-/**
- * Returns the status, or whether the instance is healthy: `up` or `down`. One that throws, or takes longer than 5 s,
- * is `down`.
- */
-export type HealthCheck = (signal: AbortSignal) => HealthResult | Promise<HealthResult>;
-type HealthResult = InstanceStatus | boolean;
 
 export interface RegistrationEvents {
   /** No member has taken the first registration. It is tried again in the background. */
@@ -55,62 +42,88 @@ export interface RegistrationEvents {
   regained: [instance: Instance];
   /** Another process holds this id now. When that one leaves, this one takes it again. */
   superseded: [];
+  /** The registry refuses a request that no call waits for, such as a renewal with an ended token. Once for each cause. */
+  refused: [error: RegistryError];
 }
 
-export interface RegistrationParts {
-  readonly cluster: ClusterClient;
-  /** For background work, which must not keep the process alive. */
-  readonly background: ClusterClient;
+export interface RegistrationParts extends ReconcilerParts {
   readonly renewer: Renewer;
-  /** Distinguishes this process from an earlier one with the same id. */
-  readonly session: string;
   readonly hasPresence: boolean;
   readonly server: ListeningServer | undefined;
   readonly health: HealthCheck | undefined;
-  readonly checks: readonly CheckDeclaration[] | undefined;
   readonly load: (() => number) | undefined;
   /** Looks up the machine's address. Undefined where the application named one. */
   readonly ownHost: (() => Promise<string>) | undefined;
   /** Stops this instance alone. */
   readonly shutDown: (leaver: Leaver) => Promise<unknown>;
-  /** Called with every revision that this registration has written. */
-  readonly wrote: (cluster: string, revision: number) => void;
-  /** Called once, when the registration is over. */
-  readonly ended: (registration: Registration) => void;
+  /** Called once, when the registration is over. `removal`: the instance is still being removed. */
+  readonly ended: (registration: Registration, removal: Removal | undefined) => void;
 }
 
-const regainBounds = { firstMs: 200, maxMs: 10_000 };
-const checkEveryMs = 5_000;
+/** The attempts to deregister that go on after `close` has returned false. */
+export interface Removal {
+  readonly done: Promise<unknown>;
+  abandon(): void;
+}
+
 /** The callback of `server.close()` waits this long for the deregistration. */
 const closedServerWaitMs = 1_000;
+/** A deregistration is given up after this time. The lease then ends by itself. */
+const removalMsMax = 600_000;
 
 export class Registration extends EventEmitter<RegistrationEvents> {
   /** Not for users: what a stop needs. */
   readonly leaver: Leaver;
   readonly #parts: RegistrationParts;
   readonly #name: InstanceName;
-  #declaration: DeclarationChange;
+  readonly #wanted: Wanted;
+  readonly #reconciler: Reconciler;
   #state: RegistrationState = "registering";
   #instance: Instance | undefined;
-  /** False once another process has taken the id. */
-  #isOurs = false;
   readonly #lease: Lease;
   readonly #renewable: Renewable;
-  /** The registration request in progress, if there is one. Never rejects. */
-  #registering: Promise<void> = Promise.resolve();
-  #isRegaining = false;
+  readonly #writes = new Trouble();
+  readonly #renewals = new Trouble();
+  /** Resolves at the next change of the state or the last error. */
+  #news = deferred<void>();
+  /** Set until the first registration has succeeded or failed. */
+  #started: ((error?: RegistryError) => void) | undefined;
+  /** The instance was just registered, and a change that came meanwhile is still to be sent. */
+  #isCatchingUp = false;
   #presence = new AbortController();
   readonly #stop = new AbortController();
   #closing: Promise<boolean> | undefined;
+  /** Ends the wait of `close`. */
+  readonly #removalRefused = new AbortController();
 
   /** Not for users: `Registry.register` makes and registers it. */
   constructor(parts: RegistrationParts, name: InstanceName, declaration: DeclarationChange) {
     super();
+    const { server, cluster, health } = parts;
+    // Any number of calls may wait.
+    setMaxListeners(0, this.#stop.signal);
     this.#parts = parts;
     this.#name = name;
-    this.#declaration = declaration;
-    this.#lease = new Lease(parts.cluster.clock, () => this.#lost("lease_ended"));
-    const { server, cluster } = parts;
+    this.#wanted = new Wanted(health === undefined ? declaration : { ...declaration, status: undefined });
+    this.#lease = new Lease(cluster.clock, () => this.#lost("lease_ended"));
+    this.#reconciler = new Reconciler(parts, name, this.#wanted, {
+      hasLease: () => this.#lease.remainingMs() > 0,
+      registered: (response, sentAt) => this.#registered(response, sentAt),
+      changed: (instance, sentAt) => this.#changed(instance, sentAt),
+      unlisted: (reason) => this.#unlisted(reason),
+      succeeded: () => this.#succeeded(),
+      failed: (error) => this.#failed(this.#writes, error),
+      dropped: (error) => soon(() => this.emit("refused", error)),
+    });
+    this.#renewable = {
+      name,
+      incarnation: () => this.incarnation,
+      ttlMs: () => this.instance.ttlMs,
+      load: () => loadNow(parts.load),
+      renewed: (sentAt, clusterId) => this.#renewed(sentAt, clusterId),
+      refused: (code) => this.#reconciler.unlisted(code),
+      failed: (error) => this.#failed(this.#renewals, error),
+    };
     this.leaver = {
       server,
       drain: (limits) => this.#drain(limits),
@@ -121,14 +134,6 @@ export class Registration extends EventEmitter<RegistrationEvents> {
       const ignore = onClosing(server, () => endsWithin(cluster.clock, closedServerWaitMs, this.close()));
       this.#stop.signal.addEventListener("abort", ignore);
     }
-    this.#renewable = {
-      name,
-      incarnation: () => this.incarnation,
-      ttlMs: () => this.instance.ttlMs,
-      load: () => loadNow(parts.load),
-      renewed: (sentAt) => this.#renewed(sentAt),
-      refused: (code) => (code === "superseded" ? this.#superseded() : this.#notRegistered()),
-    };
   }
 
   get namespace(): string {
@@ -145,6 +150,12 @@ export class Registration extends EventEmitter<RegistrationEvents> {
 
   get state(): RegistrationState {
     return this.#state;
+  }
+
+  /** Why the registry does not have what this process wants, or does not renew it. Null while all is well. */
+  get lastError(): RegistryError | null {
+    const errors = [this.#renewals.error, this.#writes.error];
+    return errors.find(isRefusal) ?? errors.find((error) => error !== null) ?? null;
   }
 
   /** The instance as the registry last returned it. Throws before the first response. */
@@ -166,18 +177,16 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   /**
-   * Resolves when the instance is listed. Rejects with the signal's reason, or when the registration is
-   * closed.
+   * Resolves when the instance is listed. Rejects when the registry refuses it, when the registration is closed, or with
+   * the signal's reason.
    */
   async ready(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<this> {
-    const stop = AbortSignal.any([this.#stop.signal, ...(options.signal ? [options.signal] : [])]);
+    const stop = options.signal ? AbortSignal.any([this.#stop.signal, options.signal]) : this.#stop.signal;
     while (this.#state !== "registered") {
       stop.throwIfAborted();
-      const heard = new AbortController();
-      const signal = AbortSignal.any([stop, heard.signal]);
-      const events = (["registered", "regained"] as const).map((event) => once(this, event, { signal }));
-      await Promise.race(events).catch(() => {});
-      heard.abort();
+      const error = this.lastError;
+      if (isFinal(error)) throw error;
+      await until(stop, this.#news.promise);
     }
     return this;
   }
@@ -186,45 +195,59 @@ export class Registration extends EventEmitter<RegistrationEvents> {
    * Not for users: the first registration. Rejects when the registry refuses it. If no member responds, it is tried
    * again in the background.
    */
-  async start(options: CallOptions): Promise<void> {
-    if (this.#parts.health !== undefined) {
-      this.#declaration = { ...this.#declaration, status: await this.#healthStatus(this.#parts.health) };
-    }
-    const first = this.#register(options);
-    this.#registering = first.catch(() => {});
-    try {
-      await first;
-    } catch (error) {
-      if (!(error instanceof RegistryError) || isRefusal(error)) throw error;
-      this.emit("waiting", error);
-      this.#regain();
-    }
-    if (this.#stop.signal.aborted) throw this.#stop.signal.reason;
-    void this.#checkAgain();
+  async start({ signal, timeoutMs }: CallOptions): Promise<void> {
+    const { health, cluster } = this.#parts;
+    const stop = signal ? AbortSignal.any([this.#stop.signal, signal]) : this.#stop.signal;
+    if (health !== undefined) this.#wanted.health = await until(stop, healthStatus(health, cluster.clock));
+    stop.throwIfAborted();
+    const first = new Promise<RegistryError | undefined>((resolve) => (this.#started = resolve));
+    void this.#reconciler.run(timeoutMs);
+    const error = await until(stop, first);
+    stop.throwIfAborted();
+    // What the program's own token function has thrown stays as it is.
+    if (isFinal(error)) throw error.status === null ? error.cause : error;
+    if (error !== undefined) this.emit("waiting", error);
+    const { ownHost } = this.#parts;
+    if (health)
+      void this.#repeat(
+        async () => (this.#wanted.health = await healthStatus(health, this.#parts.background.clock)),
+      );
+    if (ownHost) void this.#repeat(async () => this.#wanted.moved(await ownHost()));
   }
 
   /**
    * Changes the declaration of the instance, for example `{ status: "draining" }`. Resolves when the change is
-   * committed. Before the first registration it resolves at once, and the registration includes the change.
+   * committed. Before the first registration, or while another process holds the id, it resolves at once, and the next
+   * registration includes the change.
+   *
+   * A change that the registry refuses is forgotten. After any other failure, the change is still sent later.
    */
-  async update(change: DeclarationChange, options: CallOptions = {}): Promise<void> {
-    await this.#update(change, options, false);
-  }
-
-  /** `isAutomatic`: the program did not ask for it, so it must not end an operator's drain. */
-  async #update(change: DeclarationChange, options: CallOptions, isAutomatic: boolean): Promise<void> {
+  async update(change: DeclarationChange, { signal, timeoutMs }: CallOptions = {}): Promise<void> {
     this.#stop.signal.throwIfAborted();
-    const known = withoutUndefined(change);
-    // The next registration includes the change too.
-    const metadata = { ...this.#declaration.metadata, ...change.metadata };
-    this.#declaration = { ...this.#declaration, ...known, ...(change.metadata && { metadata }) };
-    if (this.#state === "registered" || this.#state === "lost")
-      await this.#change(known, options, isAutomatic);
+    signal?.throwIfAborted();
+    const { waiters } = this.#wanted.propose(change);
+    this.#reconciler.wake();
+    if (this.#state === "registering" || this.#state === "superseded") return;
+    const { cluster } = this.#parts;
+    const waitMs = timeoutMs ?? cluster.timeoutMs;
+    const result = deferred<void>();
+    const waiter = (error?: Error): void => (error === undefined ? result.resolve() : result.reject(error));
+    const giveUp = (): void => result.reject(signal?.reason);
+    const cancel = cluster.clock.after(waitMs, () => result.reject(this.#lateChange(waitMs)));
+    waiters.add(waiter);
+    signal?.addEventListener("abort", giveUp);
+    try {
+      await result.promise;
+    } finally {
+      cancel();
+      waiters.delete(waiter);
+      signal?.removeEventListener("abort", giveUp);
+    }
   }
 
   /**
-   * Deregisters, and stops renewing. Resolves with whether the registry confirmed that the instance is gone.
-   * Never rejects: if no member responds, the registry removes the instance when its lease ends.
+   * Deregisters, and stops renewing. Resolves with whether the instance is certainly gone. Never rejects: if no member
+   * responds in time, it goes on in the background, and the registry removes the instance when its lease ends at the latest.
    */
   close(options: CallOptions = {}): Promise<boolean> {
     this.#closing ??= this.#close(options);
@@ -244,56 +267,62 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     return `${this.#name.service}/${this.#name.id}`;
   }
 
-  async #register(options: CallOptions, ifFree = false): Promise<void> {
-    const declared = this.#declaration;
-    const response = await this.#parts.cluster.call<RegisterResponse>({
-      method: "PUT",
-      path: instancePath(this.#name),
-      body: { ...declared, checks: this.#parts.checks, session: this.#parts.session },
-      headers: ifFree ? { "if-none-match": "*" } : {},
-      // A new key each time: the session already makes this safe to repeat, and an old key would repeat an
-      // response about a lease that may have ended since.
-      idempotencyKey: randomUUID(),
-      ...options,
-    });
-    const { instance, renewAfterMs, revision } = response.body;
-    this.#instance = instance;
-    this.#isOurs = true;
-    this.#parts.wrote(response.source.cluster, revision);
-    // The response may belong to the first attempt, so the lease counts from there.
-    this.#lease.granted(response.firstSentAt, instance.ttlMs);
-    if (this.#stop.signal.aborted) return;
-    this.#parts.renewer.add(this.#renewable, response.firstSentAt, renewAfterMs);
-    // It was changed while the registration was on its way.
-    if (this.#declaration !== declared) await this.#change(this.#declaration, {}, true);
-    this.#showPresence();
-    this.#listed();
+  #lateChange(waitMs: number): RegistryError {
+    const message = `the change of ${this.#text} is not committed after ${waitMs} ms, and is still being sent`;
+    const error = this.lastError ?? new RegistryError("timeout", message, { retryable: true });
+    return error.withOutcome("unknown");
   }
 
-  async #change(change: DeclarationChange, options: CallOptions, isAutomatic: boolean): Promise<void> {
-    let response: Answer<{ instance: Instance; revision: number }>;
-    try {
-      response = await this.#parts.cluster.call({
-        method: "PATCH",
-        path: instancePath(this.#name),
-        query: queryString({ incarnation: isAutomatic ? this.incarnation : undefined }),
-        body: change,
-        idempotencyKey: randomUUID(),
-        ...options,
-      });
-    } catch (error) {
-      // It is registered again with the change.
-      if (error instanceof RegistryError && error.code === "not_registered") return this.#renewNow();
-      throw error;
-    }
-    const { instance, revision } = response.body;
+  #registered({ instance, renewAfterMs }: RegisterResponse, sentAt: number): void {
+    this.#instance = instance;
+    if (this.#stop.signal.aborted) return;
+    // The response may belong to the first attempt, so the lease counts from there.
+    this.#lease.dropped();
+    this.#lease.granted(sentAt, instance.ttlMs);
+    this.#renewals.succeeded();
+    this.#parts.renewer.add(this.#renewable, sentAt, renewAfterMs);
+    this.#showPresence();
+    this.#isCatchingUp = true;
+  }
+
+  #changed(instance: Instance, sentAt: number): void {
     const hasNewTtl = instance.ttlMs !== this.instance.ttlMs;
     this.#instance = instance;
-    this.#parts.wrote(response.source.cluster, revision);
-    if (!hasNewTtl) return;
-    // How long the present lease lasts is only known after a renewal with the new TTL.
-    this.#lease.dropped();
+    if (!hasNewTtl || this.#stop.signal.aborted) return;
+    this.#lease.shorten(sentAt + instance.ttlMs);
     this.#renewNow();
+  }
+
+  #succeeded(): void {
+    const isBehind = this.#isCatchingUp && this.#wanted.hasProposals;
+    this.#isCatchingUp = false;
+    this.#writes.succeeded();
+    if (isBehind) return;
+    this.#listed();
+    if (this.#instance !== undefined) this.#endStart();
+  }
+
+  #failed(trouble: Trouble, error: RegistryError): void {
+    const isKnown = this.lastError?.code === error.code;
+    const isNew = trouble.failed(error) && !isKnown;
+    // `register` rejects with it.
+    const isThrown = this.#started !== undefined && isFinal(error);
+    if (isNew && !isThrown) soon(() => this.emit("refused", error));
+    if (isRefusal(error)) this.#wanted.release(error);
+    if (isRefusal(error) && this.#stop.signal.aborted) this.#removalRefused.abort();
+    this.#listed();
+    this.#endStart(this.#state === "registered" ? undefined : error);
+    this.#announce();
+  }
+
+  #endStart(error?: RegistryError): void {
+    this.#started?.(error);
+    this.#started = undefined;
+  }
+
+  #announce(): void {
+    this.#news.resolve();
+    this.#news = deferred();
   }
 
   /** Renews at once. The response shows whether the registration still exists. */
@@ -308,21 +337,27 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     this.#presence = new AbortController();
     const { incarnation, ttlMs } = this.instance;
     const instance = { ...this.#name, incarnation };
-    const { signal } = this.#presence;
-    void keepPresence(this.#parts.background, instance, ttlMs, () => this.#renewNow(), signal);
+    const doubt = (): void => {
+      if (this.#reconciler.isListed && !this.#stop.signal.aborted) this.#renewNow();
+    };
+    void keepPresence(this.#parts.background, instance, ttlMs, doubt, this.#presence.signal);
   }
 
-  #renewed(sentAt: number): void {
+  #renewed(sentAt: number, cluster: string): void {
+    this.#renewals.succeeded();
+    if (!this.#reconciler.renewed(cluster)) return;
     this.#lease.granted(sentAt, this.instance.ttlMs);
     this.#listed();
   }
 
+  /** Says so, if the instance has a lease now. */
   #listed(): void {
-    if (this.#state === "registered") return;
+    if (this.#state === "registered" || this.#stop.signal.aborted || this.#lease.remainingMs() === 0) return;
     const event = this.#state === "registering" ? "registered" : "regained";
     this.#state = "registered";
     const instance = this.instance;
     soon(() => this.emit(event, instance));
+    this.#announce();
   }
 
   #lost(reason: "lease_ended" | "not_registered"): void {
@@ -331,136 +366,81 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     soon(() => this.emit("lost", reason));
   }
 
-  #notRegistered(): void {
+  #unlisted(reason: Parameters<Owner["unlisted"]>[0]): void {
+    this.#parts.renewer.remove(this.#renewable);
+    this.#renewals.succeeded();
+    if (reason === "other_cluster" || this.#stop.signal.aborted) return;
     this.#lease.dropped();
-    this.#lost("not_registered");
-    this.#regain();
-  }
-
-  #superseded(): void {
-    this.#state = "superseded";
-    this.#isOurs = false;
-    this.#lease.dropped();
+    if (reason === "not_registered") return this.#lost(reason);
     this.#presence.abort();
-    soon(() => this.emit("superseded"));
-    this.#regain();
+    this.#wanted.release();
+    if (this.#state !== "superseded") soon(() => this.emit("superseded"));
+    this.#state = "superseded";
   }
 
-  #regain(): void {
-    if (this.#isRegaining) return;
-    this.#isRegaining = true;
-    this.#registering = this.#registerAgain().finally(() => (this.#isRegaining = false));
-  }
-
-  async #registerAgain(): Promise<void> {
+  /** Looks at something that changes by itself, until the registration is closed. Never rejects. */
+  async #repeat(look: () => Promise<unknown>): Promise<void> {
     const { signal } = this.#stop;
-    const { background, cluster } = this.#parts;
-    for (let failures = 1; !signal.aborted; failures += 1) {
-      try {
-        const ifFree = this.#state === "superseded";
-        if (ifFree) await untilFree(background, this.#name, signal);
-        await this.#register({}, ifFree);
-        return;
-      } catch {
-        const pauseMs = fullJitter(failures, regainBounds, cluster.random);
-        await sleep(cluster.clock, pauseMs, signal).catch(() => {});
-      }
-    }
-  }
-
-  /** Keeps status and address as they are. Never rejects. */
-  async #checkAgain(): Promise<void> {
-    const { health, ownHost, background } = this.#parts;
-    const { signal } = this.#stop;
-    while ((health ?? ownHost) !== undefined && !signal.aborted) {
-      try {
-        await sleep(background.clock, checkEveryMs, signal);
-        const status = health && (await this.#healthStatus(health));
-        const host = await ownHost?.();
-        const hasChanged =
-          (status ?? this.#declaration.status) !== this.#declaration.status ||
-          (host ?? this.#declaration.host) !== this.#declaration.host;
-        if (hasChanged) await this.#update({ status, host }, {}, true);
-      } catch {
-        // The registry does not respond. The next registration or the next check sends the change.
-      }
-    }
-  }
-
-  async #healthStatus(health: HealthCheck): Promise<InstanceStatus> {
-    const tooLong = new AbortController();
-    const cancel = this.#parts.background.clock.after(checkEveryMs, () => tooLong.abort());
-    const late = new Promise<false>((resolve) => {
-      tooLong.signal.addEventListener("abort", () => resolve(false));
-    });
-    try {
-      const response = await Promise.race([health(tooLong.signal), late]);
-      return typeof response === "string" ? response : response ? "up" : "down";
-    } catch {
-      return "down";
-    } finally {
-      cancel();
+    while (!signal.aborted) {
+      await sleep(this.#parts.background.clock, checkEveryMs, signal)
+        .then(look)
+        .catch(() => {});
+      this.#reconciler.wake();
     }
   }
 
   async #drain(limits: DrainLimits): Promise<boolean> {
-    if (this.#state !== "registered") return false;
-    const { cluster } = this.#parts;
-    const response = await cluster
-      .call<{ readonly polling?: Polling }>({
-        method: "POST",
-        path: `${instancePath(this.#name)}/drain`,
-        query: queryString({ incarnation: this.incarnation }),
-        body: { reason: "the process is ending", waitMs: clusterWaitMs - 1_000 },
-        timeoutMs: clusterWaitMs,
-        attemptTimeoutMs: clusterWaitMs,
-        signal: limits.signal,
-      })
-      .catch(() => null);
-    const first = response?.body.polling;
-    if (first === undefined) return response !== null;
-    const last = await awaitConsumers(cluster, this.#name, first, limits, this.#stop.signal);
+    const response = await until(limits.signal, this.#reconciler.drain());
+    if (response?.polling === undefined) return response !== undefined;
+    const last = await awaitConsumers(
+      this.#parts.cluster,
+      this.#name,
+      response.polling,
+      limits,
+      this.#stop.signal,
+    );
     // An application that has closed the registration does not want to wait.
     if (!this.#stop.signal.aborted) (limits.observer?.waited ?? warnOfConsumers)(this.#name, last);
     return true;
   }
 
-  async #close(options: CallOptions): Promise<boolean> {
+  async #close({ signal, timeoutMs }: CallOptions): Promise<boolean> {
+    const { cluster, background, renewer } = this.#parts;
     this.#stop.abort(new RegistryError("closed", `${this.#text} was closed`));
-    this.#parts.renewer.remove(this.#renewable);
-    // First wait for the response to a registration that is on its way. Otherwise the instance would be listed
-    // without an owner.
-    await this.#registering;
+    renewer.remove(this.#renewable);
+    const removed = this.#reconciler.remove();
     this.#lease.dropped();
     this.#state = "closed";
-    const isGone = this.#isOurs ? await this.#deregister(this.incarnation, options) : true;
+    const deadline = new Deadline(cluster.clock);
+    deadline.set(timeoutMs ?? cluster.timeoutMs);
+    const limit = AbortSignal.any([
+      deadline.signal,
+      this.#removalRefused.signal,
+      ...(signal ? [signal] : []),
+    ]);
+    const isGone = (await until(limit, removed)) === true;
+    deadline.cancel();
     // Later than the deregistration: a broken connection would only make the instance suspect.
     this.#presence.abort();
-    this.#parts.ended(this);
-    return isGone;
-  }
-
-  async #deregister(incarnation: number, options: CallOptions): Promise<boolean> {
-    try {
-      const response = await this.#parts.cluster.call<{ revision: number }>({
-        method: "DELETE",
-        path: instancePath(this.#name),
-        query: queryString({ incarnation }),
-        idempotencyKey: randomUUID(),
-        ...options,
-      });
-      this.#parts.wrote(response.source.cluster, response.body.revision);
+    // No change matters any more.
+    this.#wanted.release();
+    if (isGone) {
+      this.#parts.ended(this, undefined);
       return true;
-    } catch (error) {
-      // Already gone, or registered by another process: either way ours is not listed.
-      return error instanceof RegistryError && ["not_registered", "superseded"].includes(error.code);
     }
+    const abandon = (): void => this.#reconciler.abandon();
+    this.#reconciler.detach();
+    this.#parts.ended(this, {
+      done: removed.finally(background.clock.after(removalMsMax, abandon)),
+      abandon,
+    });
+    return false;
   }
 }
 
 /** Whether the registry will say the same again: the declaration or the token is wrong. */
-function isRefusal({ status, retryable }: RegistryError): boolean {
-  return !retryable && status !== null && status < 500;
+function isFinal(error: RegistryError | null | undefined): error is RegistryError {
+  return isRefusal(error) && !error.retryable && (error.status ?? 0) < 500;
 }
 
 /** Undefined if `load` throws, or returns no number. The lease is renewed anyway. */
@@ -471,8 +451,4 @@ function loadNow(load: (() => number) | undefined): number | undefined {
   } catch {
     return undefined;
   }
-}
-
-function withoutUndefined(change: DeclarationChange): DeclarationChange {
-  return Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined));
 }

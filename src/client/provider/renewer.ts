@@ -7,8 +7,9 @@
 import { fullJitter } from "../../base/lib/backoff.ts";
 import type { Answer, Call } from "../cluster/cluster-client.ts";
 import type { Cancel, Clock } from "../lib/clock.ts";
-import { RegistryError } from "../errors.ts";
+import { RegistryError, type RegistryErrorCode } from "../errors.ts";
 import { namedNamespace, type InstanceName } from "../cluster/paths.ts";
+import { asRegistryError } from "../refusals.ts";
 import type { RenewalOutcome, RenewalsResponse } from "../types.ts";
 
 /** A lease to be renewed. The renewer asks its owner for the current values, and reports the result to it. */
@@ -19,7 +20,9 @@ export interface Renewable {
   /** 0 to 1; undefined when unknown. */
   readonly load?: () => number | undefined;
   /** @param sentAt When the renewal that was acknowledged was sent. */
-  readonly renewed: (sentAt: number) => void;
+  readonly renewed: (sentAt: number, cluster: string) => void;
+  /** The renewal is tried again soon. */
+  readonly failed: (error: RegistryError) => void;
   /** The registry does not keep this lease any more. It is renewed no longer, unless it is added again. */
   readonly refused: (code: "not_registered" | "superseded") => void;
 }
@@ -37,6 +40,9 @@ const companyShareOfTtl = 0.05;
 const jitterShare = 0.1;
 const retryBounds = { firstMs: 200, maxMs: 2_000 };
 
+/** Leases in one request, each with the number of its failures in a row. */
+type Group = readonly (readonly [Renewable, number])[];
+
 interface Due {
   at: number;
   failures: number;
@@ -48,7 +54,8 @@ export class Renewer {
   readonly #random: () => number;
   /** Leases that wait for their next renewal. Leases whose renewal is in progress are not included. */
   readonly #waiting = new Map<Renewable, Due>();
-  readonly #travelling = new Set<Renewable>();
+  /** With the group in whose request each one is. The response to an earlier request is out of date. */
+  readonly #travelling = new Map<Renewable, Group>();
   /** False once a member has refused a renewal: older releases do not know the load. */
   #reportsLoad = true;
   /** When the timer goes off; infinite without one. */
@@ -104,7 +111,6 @@ export class Renewer {
       const ttlMs = lease.ttlMs();
       if (due.at > now + ttlMs * companyShareOfTtl) continue;
       this.#waiting.delete(lease);
-      this.#travelling.add(lease);
       const group = byTtl.get(ttlMs) ?? [];
       group.push([lease, due.failures]);
       byTtl.set(ttlMs, group);
@@ -117,7 +123,9 @@ export class Renewer {
     this.#arm();
   }
 
-  async #renew(group: readonly [Renewable, number][], ttlMs: number): Promise<void> {
+  async #renew(group: Group, ttlMs: number): Promise<void> {
+    for (const [lease] of group) this.#travelling.set(lease, group);
+    const reportsLoad = this.#reportsLoad;
     let response: Answer<RenewalsResponse>;
     try {
       response = await this.#send({
@@ -128,23 +136,37 @@ export class Renewer {
             ...lease.name,
             namespace: namedNamespace(lease.name.namespace),
             incarnation: lease.incarnation(),
-            load: this.#reportsLoad ? lease.load?.() : undefined,
+            load: reportsLoad ? lease.load?.() : undefined,
           })),
         },
         // A short lease cannot wait as long for a member that hangs.
         attemptTimeoutMs: Math.min(2_000, Math.max(250, ttlMs / 4)),
       });
       // A proxy can respond in place of a member.
-      if (!Array.isArray(response.body.results)) throw new TypeError("this is not the response of a member");
-    } catch (error) {
-      if (error instanceof RegistryError && error.code === "invalid_argument") this.#reportsLoad = false;
+      if (!Array.isArray(response.body.results))
+        throw new RegistryError("unavailable", `${response.server} is not a Rollcall member`, {
+          retryable: true,
+        });
+    } catch (thrown) {
+      const error = asRegistryError(thrown);
+      const mayBeOlder = reportsLoad && error.code === "invalid_argument";
+      if (mayBeOlder) this.#reportsLoad = false;
       // No acknowledgement. If this goes on, the lease ends by its owner's clock. We keep trying, even after that.
-      for (const [lease, failures] of group) this.#again(lease, failures + 1);
+      for (const [lease, failures] of group) {
+        if (!this.#arrived(lease, group)) continue;
+        this.#again(lease, failures + 1);
+        if (!mayBeOlder) lease.failed(error);
+      }
       return;
     }
     for (const [i, [lease, failures]] of group.entries()) {
-      this.#settle(lease, failures, response, response.body.results[i]);
+      if (this.#arrived(lease, group)) this.#settle(lease, failures, response, response.body.results[i]);
     }
+  }
+
+  /** False if the lease was closed, or registered again, during the renewal. */
+  #arrived(lease: Renewable, group: Group): boolean {
+    return this.#travelling.get(lease) === group && this.#travelling.delete(lease);
   }
 
   #settle(
@@ -153,22 +175,33 @@ export class Renewer {
     response: Answer<RenewalsResponse>,
     result: RenewalOutcome | undefined,
   ): void {
-    // The lease was closed, or registered again, during the renewal, so the response is out of date.
-    if (!this.#travelling.delete(lease)) return;
     if (result?.ok === true) {
       this.#wait(lease, { at: response.sentAt + this.#jittered(response.body.renewAfterMs), failures: 0 });
-      lease.renewed(response.sentAt);
+      lease.renewed(response.sentAt, response.source.cluster);
     } else if (result?.code === "not_registered" || result?.code === "superseded") {
       lease.refused(result.code);
     } else {
-      this.#travelling.add(lease);
       this.#again(lease, failures + 1);
+      lease.failed(errorOf(result, response.server));
     }
   }
 
   #again(lease: Renewable, failures: number): void {
-    if (!this.#travelling.delete(lease)) return;
-    const pauseMs = fullJitter(failures, retryBounds, this.#random);
+    // A short lease must be renewed within its TTL once the cluster is back.
+    const maxMs = Math.min(retryBounds.maxMs, lease.ttlMs() / 3);
+    const pauseMs = fullJitter(failures, { ...retryBounds, maxMs }, this.#random);
     this.#wait(lease, { at: this.#clock.now() + pauseMs, failures });
   }
+}
+
+/** The failure of one renewal in a request that has succeeded. */
+function errorOf(result: (RenewalOutcome & { ok: false }) | undefined, server: string): RegistryError {
+  const { code = "unavailable", detail = "there is no result" } = result ?? {};
+  const isForbidden = code === "forbidden";
+  return new RegistryError(code as RegistryErrorCode, `a renewal at ${server}: ${detail}`, {
+    detail,
+    server,
+    status: isForbidden ? 403 : null,
+    retryable: !isForbidden,
+  });
 }

@@ -24,7 +24,11 @@ function start(respond: Respond = allWell, renewAfterMs = 10_000, takesMs = 0) {
       sent.push({ at: sentAt, ids, call });
       const results = respond(ids);
       if (takesMs > 0) await new Promise<void>((resolve) => clock.after(takesMs, resolve));
-      return { body: { results, renewAfterMs }, sentAt } as unknown as Answer<RenewalsResponse>;
+      return {
+        body: { results, renewAfterMs },
+        sentAt,
+        source: { cluster: "c1" },
+      } as unknown as Answer<RenewalsResponse>;
     },
   });
   const lease = (id: string, ttlMs = 30_000): Renewable => ({
@@ -32,6 +36,7 @@ function start(respond: Respond = allWell, renewAfterMs = 10_000, takesMs = 0) {
     incarnation: () => 7,
     ttlMs: () => ttlMs,
     renewed: (sentAt) => heard.push(`${id} renewed ${sentAt}`),
+    failed: () => {},
     refused: (code) => heard.push(`${id} ${code}`),
   });
   return { clock, renewer, lease, sent, heard };
