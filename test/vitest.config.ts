@@ -7,6 +7,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { configDefaults, defineConfig, type Plugin } from "vitest/config";
+import { clientBugs } from "./client/provider/model-bugs.ts";
 import { bugs } from "./guarantees/bugs.ts";
 import { plant } from "./simulation/mutants/plant.ts";
 import { mutants } from "./simulation/mutants/mutants.ts";
@@ -14,7 +15,7 @@ import { HonestReporter } from "./support/reporter.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
-const planted = [...mutants, ...Object.values(bugs)].find(
+const planted = [...mutants, ...Object.values(bugs), ...clientBugs].find(
   ({ name }) => name === process.env["PLANTED_MUTANT"],
 );
 const hasBug = (id: string): boolean => planted !== undefined && id.endsWith(`/src/${planted.file}`);
