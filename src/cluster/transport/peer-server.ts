@@ -119,23 +119,13 @@ export class PeerServer {
   #addTls(tls: TlsCredentials): TlsServer {
     const [serveHttp] = this.#server.listeners("connection") as [(socket: Socket) => void];
     const tlsServer = createTlsServer(tlsOptions(tls), (socket) => {
-      // A client's certificate may come from the same CA. Only members have one that is valid for servers too.
-      if (socket.getPeerX509Certificate()?.keyUsage?.includes(forServers) === true)
-        serveHttp.call(this.#server, socket);
-      else
-        this.#refuseTls(
-          socket,
-          "the certificate from there is not valid for servers, so it is not a member's",
-        );
+      const fault = certificateFault(socket);
+      if (fault === null) serveHttp.call(this.#server, socket);
+      else this.#refuseTls(socket, `the certificate from there ${fault}`);
     });
-    tlsServer.on("tlsClientError", (error: Error & { readonly reason?: string }, socket) => {
-      // Node closes the socket of a refused certificate, and then reports only that it was closed.
-      const refusal = socket.authorizationError as Error | string | null;
-      const why = refusal
-        ? `its certificate was refused: ${String(refusal)}`
-        : (error.reason ?? error.message);
-      this.#refuseTls(socket, `a TLS handshake from there failed: ${why}`);
-    });
+    tlsServer.on("tlsClientError", (error: Error & { readonly reason?: string }, socket) =>
+      this.#refuseTls(socket, `a TLS handshake from there failed: ${error.reason ?? error.message}`),
+    );
     const sort = async (socket: Socket): Promise<void> => {
       const bytes = await firstBytes(socket, serverOptions.headersTimeout);
       if (bytes === null) return;
@@ -214,8 +204,19 @@ export class PeerServer {
   }
 }
 
+/** `certificateFault` refuses a certificate. Node would close the connection without its address or a reason. */
 function tlsOptions({ cert, key, ca }: TlsCredentials) {
-  return { cert, key, ca: ca ?? undefined, requestCert: true, rejectUnauthorized: true };
+  return { cert, key, ca: ca ?? undefined, requestCert: true, rejectUnauthorized: false };
+}
+
+/** Why the other side is no member; null if it is one. */
+function certificateFault(socket: TLSSocket): string | null {
+  const certificate = socket.getPeerX509Certificate();
+  if (certificate === undefined) return "is missing";
+  if (!socket.authorized) return `was refused: ${String(socket.authorizationError)}`;
+  // A client's certificate may come from the same CA. Only members have one that is valid for servers too.
+  if (certificate.keyUsage?.includes(forServers) === true) return null;
+  return "is not valid for servers, so it is not a member's";
 }
 
 const membersOnly = "this port is for other members; clients use the port of --listen, such as 7401";

@@ -55,7 +55,7 @@ test("a renewed certificate that is only for servers fails a probe, although a T
     cause: "certificate",
     detail: expect.stringContaining("lacks clientAuth"),
   });
-  expect(n2.log).toContainEqual(expect.stringContaining("its certificate was refused"));
+  expect(n2.log).toContainEqual(expect.stringContaining("was refused: INVALID_PURPOSE"));
 
   n2.network.setTls(certificatesFor("n2").of("n2"));
   expect(await probe(n1, n2)).toEqual({

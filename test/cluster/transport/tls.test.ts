@@ -27,6 +27,9 @@ test("members with certificates of one CA talk to each other, and clients with o
   expect(await knock(one.port, certificates.of("n2"))).toBe(400);
   expect(await knock(one.port, certificates.of("client"))).toBe("ECONNRESET");
   expect(one.log).toContainEqual(expect.stringContaining("not valid for servers"));
+  const { ca } = certificates.of("n2");
+  expect(await knock(one.port, { ...certificatesFor("n2").of("n2"), ca })).toBe("ECONNRESET");
+  expect(await knock(one.port, { cert: "", key: "", ca })).toBe("ECONNRESET");
 });
 
 test("a member of another CA is refused until it has a new certificate, and open streams stay", async () => {
