@@ -183,3 +183,19 @@ test.each([
   const why = refusal({ ...identity("n2"), ...own }, list, { ...question, ...asked });
   expect(why ?? "accepted").toMatch(reason);
 });
+
+test("a founder creates nothing before it has listened, or once a member that is not listed has called", () => {
+  const call = { from: "n4", clusterId: "old", incarnation: "n1-lost" };
+  expect(nextStep(round({}, [{}, {}])).kind).toBe("ask");
+  expect(nextStep(round({}, [{}, {}], { hasListened: false })).kind).toBe("wait");
+  expect(nextStep(round({}, [{}, {}], { calls: [call] }))).toEqual({ kind: "called", call });
+});
+
+test("a founder joins the cluster that calls it by its present incarnation", () => {
+  const calls = [null, identity("n1").incarnation].map((incarnation) => ({
+    from: "n4",
+    clusterId: "old",
+    incarnation,
+  }));
+  expect(nextStep(round({}, [], { calls }))).toEqual({ kind: "join", clusterId: "old", first: null });
+});

@@ -77,7 +77,9 @@ export type Step =
   /**
    * The cluster knows another incarnation of this member, whose disk is lost. An operator has to replace it.
    */
-  | { readonly kind: "wiped"; readonly clusterId: string | null; readonly clientUrl: string | null }
+  | { readonly kind: "wiped"; readonly response: BootstrapIdentity }
+  /** The same, known only from the call of a member that is not listed. */
+  | { readonly kind: "called"; readonly call: ForeignCall }
   /** The cluster does not know this member. */
   | { readonly kind: "notMember"; readonly response: BootstrapIdentity };
 
@@ -94,8 +96,7 @@ export function nextStep(round: Round): Step {
   if (added !== undefined && own.promisedClusterId === null)
     return { kind: "join", clusterId: added.clusterId, first: null };
   const [call] = calls;
-  if (call !== undefined && added === undefined)
-    return { kind: "wiped", clusterId: call.clusterId, clientUrl: null };
+  if (call !== undefined && added === undefined) return { kind: "called", call };
   if (list.length === 0) return { kind: "wait", why: "no member of the cluster answers" };
   const missing = round.seen.flatMap(({ outcome }) => (outcome.kind === "response" ? [] : [outcome.reason]));
   if (missing.length > 0) {
@@ -162,9 +163,7 @@ function joinRunning(own: OwnIdentity, running: readonly BootstrapIdentity[]): S
   if (response !== undefined) return join(own, response);
   const [first] = informed;
   if (first === undefined) return { kind: "wait", why: "the members of the cluster are still starting" };
-  if (informed.some(entryOf))
-    return { kind: "wiped", clusterId: first.clusterId, clientUrl: first.clientUrl };
-  return { kind: "notMember", response: first };
+  return { kind: informed.some(entryOf) ? "wiped" : "notMember", response: first };
 }
 
 function join(

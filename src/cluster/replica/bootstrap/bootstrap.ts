@@ -191,9 +191,15 @@ export class Bootstrap implements BootstrapHandler {
         await this.#join(step.clusterId, step.first);
         return true;
       case "wiped": {
-        const { clusterId, clientUrl } = step;
+        const { clusterId, clientUrl } = step.response;
         const why = `cluster ${clusterId} has a member ${this.#own.memberId} with another data folder: this folder is new`;
         this.#report({ kind: "wiped", why, serverUrl: clientUrl });
+        return false;
+      }
+      case "called": {
+        const { memberId } = this.#own;
+        const why = `cluster ${step.call.clusterId} calls ${memberId} as its member, and this folder is new. To create a new cluster instead, stop the members of that one, and start ${memberId} again`;
+        this.#report({ kind: "wiped", why, serverUrl: null });
         return false;
       }
       case "notMember": {
