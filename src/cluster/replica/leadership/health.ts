@@ -215,10 +215,10 @@ export class Health {
 
   #forgetOldReports(nowMs: number): void {
     const validMs = validIntervals * this.#options.settings.reportIntervalMs;
+    this.#weaknesses.forgetReportsBefore(nowMs - validMs);
     for (const [id, { atMs }] of this.#reports) {
       if (nowMs - atMs <= validMs) continue;
       this.#reports.delete(id);
-      this.#weaknesses.received(id, null);
       this.#selfCheck.asked(id, null);
     }
   }

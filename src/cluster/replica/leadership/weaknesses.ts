@@ -31,7 +31,7 @@ export class Weaknesses {
   readonly #persistQueue: PersistQueue;
   readonly #measurements: Measurements;
   readonly #stateHashes: StateHashes;
-  readonly #reported = new Map<NodeId, readonly Weakness[]>();
+  readonly #reported = new Map<NodeId, { readonly weaknesses: readonly Weakness[]; readonly atMs: number }>();
   /** Where the log has ended in this term, once an interval, oldest first. */
   #marks: readonly { readonly term: Term; readonly index: Index; readonly atMs: number }[] = [];
   #hurriesUntilMs = -Infinity;
@@ -65,14 +65,12 @@ export class Weaknesses {
     if (nowMs > this.#hurriesUntilMs || nowMs - this.#askedAtMs < pauseMs) return [];
     this.#askedAtMs = nowMs;
     const isDoubtful = (id: NodeId): boolean =>
-      this.#reported.get(id)?.some(({ peer }) => this.#isConnected(peer ?? id)) ?? true;
+      this.#reported.get(id)?.weaknesses.some(({ peer }) => this.#isConnected(peer ?? id)) ?? true;
     const others = this.#driver.core.membership.members.filter(({ id }) => id !== this.#options.self.id);
     return others.map(({ id }) => id).filter((id) => this.#isConnected(id) && isDoubtful(id));
   }
 
-  /** `report`: null when the last one has become too old. */
-  received(member: NodeId, report: MemberReport | null): void {
-    if (report === null) return void this.#reported.delete(member);
+  received(member: NodeId, report: MemberReport): void {
     // Members before 1.3 try no new connections, so their open ones have to count.
     const open = (report.unreached ?? []).map((peer): Weakness => ({
       member,
@@ -80,7 +78,12 @@ export class Weaknesses {
       cause: "connection",
       detail: `its log says why`,
     }));
-    this.#reported.set(member, report.weaknesses?.map((one) => ({ ...one, member })) ?? open);
+    const weaknesses = report.weaknesses?.map((one) => ({ ...one, member })) ?? open;
+    this.#reported.set(member, { weaknesses, atMs: this.#options.ports.clock.monotonicMs() });
+  }
+
+  forgetReportsBefore(oldestMs: number): void {
+    for (const [id, { atMs }] of this.#reported) if (atMs < oldestMs) this.#reported.delete(id);
   }
 
   /** What this member knows about itself. */
@@ -93,7 +96,7 @@ export class Weaknesses {
   /** Those of all members. `views`: the leader's. */
   all(views: readonly PeerView[]): readonly Weakness[] {
     return this.#driver.core.membership.members.flatMap(({ id: member }) => {
-      const reported = member === this.#options.self.id ? this.own : this.#reported.get(member);
+      const reported = member === this.#options.self.id ? this.own : this.#reported.get(member)?.weaknesses;
       if (reported?.some(({ peer }) => peer === null) === true) return reported;
       const view = views.find(({ id }) => id === member);
       const fault =
