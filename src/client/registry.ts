@@ -134,6 +134,8 @@ export class Registry extends EventEmitter<RegistryEvents> {
   readonly #warned = new Map<string, Registration>();
   readonly #leaderships = new Set<Leadership>();
   readonly #campaigns: Campaigns;
+  /** One for each call of `elect` that waits. */
+  readonly #candidacies = new Set<object>();
   #stopping: Stopping | undefined;
   readonly #services = new Map<string, Service>();
   readonly #closed = new AbortController();
@@ -249,11 +251,17 @@ export class Registry extends EventEmitter<RegistryEvents> {
       host: await this.#ownHost(),
       ended: (ended: Leadership) => this.#ended(this.#leaderships, ended),
     };
-    return this.#campaigns.run(this.#untilClosed(options.signal), async (signal) => {
-      const leadership = await elect(parts, election, options, signal);
-      this.#begun(this.#leaderships, leadership);
-      return leadership;
-    });
+    // A signal must end a campaign too, also in a process that has registered nothing.
+    this.#begun(this.#candidacies, parts);
+    try {
+      return await this.#campaigns.run(this.#untilClosed(options.signal), async (signal) => {
+        const leadership = await elect(parts, election, options, signal);
+        this.#begun(this.#leaderships, leadership);
+        return leadership;
+      });
+    } finally {
+      this.#ended(this.#candidacies, parts);
+    }
   }
 
   /**
@@ -440,13 +448,14 @@ export class Registry extends EventEmitter<RegistryEvents> {
   }
 
   #begun<Item>(among: Set<Item>, item: Item): void {
-    if (this.#registrations.size + this.#leaderships.size === 0) this.#shutdown?.add(this.#leave);
+    this.#shutdown?.add(this.#leave);
     among.add(item);
   }
 
   #ended<Item>(among: Set<Item>, item: Item): void {
     among.delete(item);
-    if (this.#registrations.size + this.#leaderships.size === 0) this.#shutdown?.remove(this.#leave);
+    if (this.#registrations.size + this.#leaderships.size + this.#candidacies.size === 0)
+      this.#shutdown?.remove(this.#leave);
   }
 
   #untilClosed(signal: AbortSignal | undefined): AbortSignal {

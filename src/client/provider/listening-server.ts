@@ -96,15 +96,21 @@ function watchClose(server: ListeningServer): Set<CloseListener> {
   const listeners = new Set<CloseListener>();
   closeListeners.set(server, listeners);
   const close = server.close.bind(server);
-  server.close = (callback) => {
-    if (listeners.size === 0) return close(callback);
+  const leave = (): Promise<unknown> | undefined => {
+    if (listeners.size === 0) return undefined;
     process.emitWarning(
       "a registered server was closed without a drain, so calls to it can fail. Stop it with `await registry.shutDown()` instead",
       { code: "ROLLCALL_NOT_DRAINED" },
     );
     const left = Promise.all([...listeners].map((listener) => listener()));
     listeners.clear();
-    if (typeof callback !== "function") return close();
+    return left;
+  };
+  // For a program that has kept the original function.
+  server.on("close", () => void leave());
+  server.close = (callback) => {
+    const left = leave();
+    if (left === undefined || typeof callback !== "function") return close(callback);
     // In a tick of its own, so that the warning is printed first, and an exception is not a rejection.
     return close((...result) => void left.then(() => process.nextTick(callback, ...result)));
   };

@@ -1,5 +1,5 @@
 import { EventEmitter, once } from "node:events";
-import { createServer, request, type ServerResponse } from "node:http";
+import { createServer, request, Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { RegistryOptions } from "../../../src/client/options.ts";
@@ -286,8 +286,6 @@ test("a stop ends at its deadline although the cluster and the program's step ha
     .then((isGone) => (times["end"] = [clock.now(), isGone]));
   await clock.advance(8_000);
   expect(times).toEqual({ step: 3_000, aborted: 8_000, end: [8_000, false] });
-  await fake.stop();
-  await clock.advance(60_000);
 });
 
 test("a step that throws rejects the call after the instance has left, and the call can be repeated", async () => {
@@ -337,6 +335,25 @@ test("a claim that is on its way when the stop begins is given back", async () =
   await expect(registry.elect("nightly")).rejects.toMatchObject({ code: "closed" });
   await stopped;
   expect([fake.requests("DELETE").length, fake.get("nightly:leader", "leader")]).toEqual([1, undefined]);
+});
+
+test("a signal ends the campaign of a process that has registered nothing", async () => {
+  const signals = new FakeProcess();
+  const { fake, registry } = await startClient(1, { deregisterOnExit: true }, { signals });
+  fake.put("nightly:leader", "leader");
+  const waiting = registry.elect("nightly").catch((error: unknown) => error);
+  await expect.poll(() => fake.requests("GET").length).toBe(2);
+  signals.emit("SIGTERM");
+  fake.expire("nightly:leader", "leader");
+  await expect.poll(() => signals.ended).toEqual(["42 SIGTERM, 0 listeners"]);
+  await registry.close();
+  expect([await waiting, fake.requests("PUT")]).toMatchObject([{ code: "closed" }, []]);
+});
+
+test("a server that is closed by its original function leaves the list too", async () => {
+  const { fake, server } = await twoOnOneServer();
+  Server.prototype.close.call(server);
+  await expect.poll(() => fake.get("echo", "e1")).toBeUndefined();
 });
 
 async function twoOnOneServer() {
