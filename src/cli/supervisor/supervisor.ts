@@ -1,5 +1,6 @@
 /** The work of `run`: starts a program, keeps it registered, and passes signals on. The client library does the drain. */
 
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { backoffMs } from "../../base/lib/backoff.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
@@ -102,11 +103,8 @@ export class Supervisor {
         // The same after a restart, so that an override stays.
         const id = declaration.id ?? defaultId(host, declaration.port);
         const registration = await this.#registry.register({ ...declaration, id }, { signal: end });
-        await registration.ready({ signal: end }).catch(async (error: unknown) => {
-          // After a refusal, the next round registers again.
-          if (!end.aborted) await registration.close();
-          throw error;
-        });
+        // From here on the client tries again by itself, also after a refusal.
+        if (registration.state !== "registered") await once(registration, "registered", { signal: end });
         return note(`Registered as ${writeInstance({ service: declaration.service, id })}.`);
       } catch (error) {
         if (end.aborted) return;
