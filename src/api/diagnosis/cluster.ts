@@ -326,13 +326,16 @@ function onSilence(
   }
   const witness = leader === null || leader === id ? responding : leader;
   if (reachable && (leader !== null || isOutside)) {
+    const isSound = !weaknessesOf(cluster).some(({ peer, cause }) => peer === id && cause !== "unknown");
     return verdict("member_not_reached", {
       member: id,
       state: "not reached",
       problem: `${id} cannot be reached from here (${clientUrl}: ${why}), but ${witness} hears from it.`,
       advice: isOutside
         ? "That is usual through a tunnel or a proxy."
-        : `The cluster is not affected. If clients reach it elsewhere, ${id} needs another --advertise.`,
+        : isSound
+          ? `The cluster is not affected. If clients reach it elsewhere, ${id} needs another --advertise.`
+          : `Other members cannot connect to it either. Check that ${id} runs at that address, and that no copy of it runs elsewhere.`,
     });
   }
   const lastHeard = lastContactMs === null ? "" : `; last heard ${timeInWords(lastContactMs)} ago`;

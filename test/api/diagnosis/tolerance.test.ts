@@ -155,3 +155,13 @@ test("the command line judges a cluster of an earlier release by who responds", 
     null,
   ]);
 });
+
+test("a member that is heard, but that nobody can connect to, is not called harmless", () => {
+  const advice = (weaknesses: readonly Weakness[]) =>
+    doctor(clusterWith(3, weaknesses), { n3: null }).find(({ code }) => code === "member_not_reached")
+      ?.advice;
+  expect([advice([]), advice([pair("n1", "n3")])]).toEqual([
+    expect.stringContaining("not affected"),
+    expect.stringContaining("no copy of it"),
+  ]);
+});
