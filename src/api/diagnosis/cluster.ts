@@ -60,7 +60,9 @@ const clocksDifferMs = 5_000;
 export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
   if (cluster === null)
     return [nobodyResponds(views.flatMap((view) => (view.cluster === null ? [view] : [])))];
-  const own = views.flatMap((view) => (view.cluster?.clusterId === cluster.clusterId ? [view.cluster] : []));
+  const own = views.flatMap((view) =>
+    view.cluster !== null && view.cluster.clusterId === cluster.clusterId ? [view.cluster] : [],
+  );
   // A member that is cut off is the only one that knows why its own connections fail.
   const weaknesses = [cluster, ...own.filter(({ leader }) => leader === null)].flatMap(weaknessesOf);
   const ofMembers = cluster.members.flatMap((member) => onMember(member, views, cluster));
