@@ -119,15 +119,18 @@ test("a wrong peer secret lowers the number and blocks only unsafe changes, whil
   expect(await remove(wrong)).toBe(200);
 });
 
-test("a member whose data folder is deleted at rest stops counting, and doctor names its disk", async () => {
-  const cluster = await TestCluster.start({ flags: steadyLeader });
-  const leader = cluster.member(await cluster.leader());
-  const [lost, other] = cluster.others(leader.id) as [MemberProcess, MemberProcess];
-  rmSync(lost.settings.dataFolder, { recursive: true });
-  await expect.poll(() => codesAt([leader])).toEqual(["one_failure_left", "disk_failed"]);
-  await other.kill();
-  expect(await put(cluster, leader, "a")).toBeGreaterThanOrEqual(500);
-});
+test.for(["", "wal/0000000001.wal"])(
+  "a member that loses data/%s at rest stops counting, and doctor names its disk",
+  async (path) => {
+    const cluster = await TestCluster.start({ flags: steadyLeader });
+    const leader = cluster.member(await cluster.leader());
+    const [lost, other] = cluster.others(leader.id) as [MemberProcess, MemberProcess];
+    rmSync(join(lost.settings.dataFolder, path), { recursive: true });
+    await expect.poll(() => codesAt([leader])).toEqual(["one_failure_left", "disk_failed"]);
+    await other.kill();
+    expect(await put(cluster, leader, "a")).toBeGreaterThanOrEqual(500);
+  },
+);
 
 /** n1 has founded the cluster alone, and the others have joined with a token file. */
 async function grownCluster(): Promise<TestCluster> {

@@ -151,6 +151,15 @@ function noLeader(views: readonly View[], cluster: Cluster): Verdict {
   const problem = `There is no leader: nothing can be registered or changed, and reads are stale. ${responding} of ${voters.length} voters can be reached, and ${quorum} are needed.`;
   const recover =
     cluster.platform === "kubernetes" ? "kubectl rollcall recover POD" : `${rollcall} recover --help`;
+  const recovering = voters
+    .filter((member) =>
+      viewOf(member, views, cluster)?.cluster?.checks?.some(({ name, ok }) => name === "vote" && !ok),
+    )
+    .map(({ id }) => id);
+  if (responding >= quorum && voters.length - recovering.length < quorum) {
+    const advice = `${inList(recovering)} may have lost log entries, so too few can vote. Continue from the best data folder: ${recover}`;
+    return verdict("no_leader", { problem, advice });
+  }
   const advice =
     responding < quorum
       ? `Start ${inList(silent)} again: ${howToStart(cluster)}. If the disks of a majority are lost permanently: ${recover}`
@@ -403,6 +412,7 @@ const fewerKeys = `Delete the keys that are no longer needed. To see who stores 
 const adviceOn: Partial<Record<Code, string>> = {
   disk_full:
     "On its machine, df -h shows which disk is full. Instances that are listed are not affected. New ones can register again as soon as there is more free disk space than --disk-soft-bytes.",
+  disk_failed: `Mount or repair its disk, and restart it. If the folder is lost, start it with an empty one first.`,
   member_cut_off:
     "Check the network, the firewall and DNS between it and the leader. Each member must be able to connect to the peer port of every other one.",
   member_behind: `It catches up by itself, unless its disk, CPU or network is too slow. To watch it: ${rollcall} status -w`,

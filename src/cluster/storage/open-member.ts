@@ -119,7 +119,7 @@ export class OpenedStorage {
 
   /** Only once the member belongs to a cluster. */
   presence(): FolderPresence {
-    return new FolderPresence(this.#dir, [watermarkPath, "wal"]);
+    return new FolderPresence(this.#dir, watermarkPath, () => this.#storage.stores?.log.segmentPaths ?? []);
   }
 
   /** Frees the memory of `recovered`, once the member has taken its contents. */

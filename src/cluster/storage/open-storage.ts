@@ -62,7 +62,7 @@ export interface StorageReport {
 
 /** The stores of a member that belongs to a cluster. */
 export interface MemberStores {
-  readonly log: LogStore;
+  readonly log: LogStore & Pick<WriteAheadLog, "segmentPaths">;
   readonly state: StateStore;
   readonly recovered: RecoveredState;
 }

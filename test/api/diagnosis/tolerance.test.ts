@@ -165,3 +165,12 @@ test("a member that is heard, but that nobody can connect to, is not called harm
     expect.stringContaining("no copy of it"),
   ]);
 });
+
+test("when a majority has lost log entries, doctor does not blame the network for the missing leader", () => {
+  const checks = [{ name: "vote", ok: false, detail: "may have lost entries" }];
+  const [first] = doctor({ ...clusterWith(3, []), leader: null }, { n2: { checks }, n3: { checks } });
+  expect(first).toMatchObject({
+    code: "no_leader",
+    advice: expect.stringMatching(/^n2 and n3 may have lost.*recover/),
+  });
+});

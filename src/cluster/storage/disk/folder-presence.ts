@@ -1,6 +1,6 @@
 /**
- * Notices that a data folder was deleted, unmounted or replaced. Writes to open files still succeed then, but the next
- * start would not find them.
+ * Notices that a data folder was deleted, unmounted or replaced, or that it has lost log files. Writes to open files still
+ * succeed then, but the next start would not find them.
  */
 
 import * as fs from "node:fs";
@@ -8,23 +8,35 @@ import { join } from "node:path";
 
 export class FolderPresence {
   readonly #dir: string;
-  readonly #inodes: ReadonlyMap<string, bigint>;
+  readonly #anchor: string;
+  readonly #inode: bigint | undefined;
+  readonly #needed: () => readonly string[];
 
-  /** `names`: files and folders in `dir` that stay in place for as long as the member runs. */
-  constructor(dir: string, names: readonly string[]) {
+  /** `anchor`: a file that stays open for as long as the member runs. `needed`: the files that must exist now. */
+  constructor(dir: string, anchor: string, needed: () => readonly string[]) {
     this.#dir = dir;
-    this.#inodes = new Map(names.map((name) => [name, fs.statSync(join(dir, name), { bigint: true }).ino]));
+    this.#anchor = anchor;
+    this.#inode = fs.statSync(join(dir, anchor), { bigint: true, throwIfNoEntry: false })?.ino;
+    this.#needed = needed;
   }
 
-  /** Why the folder is no longer the one that was opened; null if it is, or if the system cannot tell now. */
+  /** What is lost; null if nothing is, or if the system cannot tell now. */
   async loss(): Promise<string | null> {
-    for (const [name, inode] of this.#inodes) {
-      const isGone = await fs.promises.stat(join(this.#dir, name), { bigint: true }).then(
-        ({ ino }) => ino !== inode,
-        ({ code }: NodeJS.ErrnoException) => code === "ENOENT" || code === "ENOTDIR",
-      );
-      if (isGone) return `${name} in the data folder ${this.#dir} was deleted, unmounted or replaced`;
+    const inode = await this.#inodeOf(this.#anchor);
+    if (inode === "gone" || (inode !== "unknown" && inode !== this.#inode))
+      return `the data folder ${this.#dir} was deleted, unmounted or replaced`;
+    for (const name of this.#needed()) {
+      // The member itself may have removed it meanwhile.
+      if ((await this.#inodeOf(name)) === "gone" && this.#needed().includes(name))
+        return `the log file ${join(this.#dir, name)} was deleted`;
     }
     return null;
+  }
+
+  #inodeOf(name: string): Promise<bigint | "gone" | "unknown"> {
+    return fs.promises.stat(join(this.#dir, name), { bigint: true }).then(
+      ({ ino }) => ino,
+      ({ code }: NodeJS.ErrnoException) => (code === "ENOENT" || code === "ENOTDIR" ? "gone" : "unknown"),
+    );
   }
 }

@@ -92,6 +92,8 @@ export class WriteAheadLog implements LogStore {
   readonly #segments: Segment[];
   #file: DiskFile | null;
   #nextSegment: number;
+  /** The segments before this one are being removed. */
+  #firstNeeded = 0;
 
   /** The durable part of the log. */
   #shape: LogShape;
@@ -376,6 +378,13 @@ export class WriteAheadLog implements LogStore {
     this.#cancelWatermarkTimer = null;
   }
 
+  /** The files that the next start needs. */
+  get segmentPaths(): readonly string[] {
+    return this.#segments
+      .filter(({ number }) => number >= this.#firstNeeded)
+      .map(({ number }) => segmentPath(number));
+  }
+
   /** Oldest first and each removal durable before the next, so that a crash never leaves a gap. */
   *#dropSegments(): DiskSteps {
     for (;;) {
@@ -384,6 +393,7 @@ export class WriteAheadLog implements LogStore {
       // needed.
       if (oldest === undefined || next === undefined || next.indexBefore > this.#shape.base.last.index)
         return;
+      this.#firstNeeded = next.number;
       yield* removeSegment(this.#start.disk, oldest.number);
       this.#segments.shift();
     }
