@@ -1,8 +1,9 @@
 /** The conditions of `wait` and `check`. */
 
 import { Argument, type Command } from "commander";
-import { obstacleToStop } from "../api/diagnosis/weaknesses.ts";
-import { problemsOf } from "../api/diagnosis/cluster.ts";
+import { withNewer } from "../api/diagnosis/tolerance.ts";
+import { obstacleToStop, weaknessesOf } from "../api/diagnosis/weaknesses.ts";
+import { problemsOf, type View } from "../api/diagnosis/cluster.ts";
 import type { Cluster } from "../api/types.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 import { errorFromResponse } from "../client/errors.ts";
@@ -31,10 +32,20 @@ export function addConditionArguments(command: Command): Command {
 /** A member that is silent for longer is not ready, milliseconds. */
 const responseMs = 2_000;
 
+/** The same for a member that first tries its connections. */
+const probedResponseMs = 4_000;
+
 export interface Finding {
   readonly isMet: boolean;
   /** The response of the first member where the condition holds, or else of every member. */
   readonly words: string;
+  /** Waiting does not help. */
+  readonly isFinal?: boolean;
+  readonly warnings?: readonly string[];
+}
+
+export function findingJson({ warnings = [] }: Finding): object {
+  return { ok: true, ...(warnings.length > 0 && { warnings }) };
 }
 
 /** `member`: only for `can-stop`. Throws a CommandFailure if it is missing, or if the cluster does not have it. */
@@ -55,7 +66,8 @@ async function findCanStop(connection: Connection, named: string | undefined): P
       exitCodes.usage,
       `Name the member to stop, as in: ${rollcall} check can-stop n1`,
     );
-  const seen = await survey(connection, Math.min(responseMs, timeoutMs));
+  // An operator often restarts members just after a change, which their regular probes have not met yet.
+  const seen = await survey(connection, Math.min(probedResponseMs, timeoutMs), { "rollcall-probe": "now" });
   const { cluster, views } = seen;
   const id = named ?? views[0]?.cluster?.member;
   if (cluster === null || id === undefined) return { isMet: false, words: problemsOf(seen)[0]!.problem };
@@ -65,15 +77,30 @@ async function findCanStop(connection: Connection, named: string | undefined): P
       exitCodes.notFound,
       `The cluster has no member ${id}. ${rollcall} members lists all.`,
     );
-  const obstacle = obstacleToStop(member, cluster);
-  if (obstacle !== null) return { isMet: false, words: `Writes may stop without ${id}: ${obstacle}.` };
+  const obstacle = obstacleToStop(member, withOwnProbes(cluster, views));
+  if (obstacle !== null) {
+    const isFinal = member.voter && cluster.members.length < 3;
+    return { isMet: false, isFinal, words: `Writes may stop without ${id}: ${obstacle}.` };
+  }
   // It may be stopped for good, so this is no obstacle.
-  const warnings = problemsOf(seen).filter((one) => one.code === "start_fails" && one.member === id);
-  const lines = [
-    `${id} can be stopped: the others go on without it.`,
-    ...warnings.map(({ problem }) => problem),
-  ];
-  return { isMet: true, words: lines.join("\n") };
+  const warnings = problemsOf(seen)
+    .filter((one) => one.code === "start_fails" && one.member === id)
+    .map(({ problem }) => problem);
+  return {
+    isMet: true,
+    warnings,
+    words: [`${id} can be stopped: the others go on without it.`, ...warnings].join("\n"),
+  };
+}
+
+/** Each member has just tried its own connections, and the leader learns of that only with the next report. */
+function withOwnProbes(cluster: Cluster, views: readonly View[]): Cluster {
+  const own = views.flatMap(({ cluster: one }) =>
+    one?.clusterId === cluster.clusterId
+      ? (one.weaknesses ?? []).filter(({ member, peer }) => member === one.member && peer !== null)
+      : [],
+  );
+  return { ...cluster, weaknesses: withNewer(weaknessesOf(cluster), own) };
 }
 
 /** Asks all members at once. One where the condition holds is enough. */

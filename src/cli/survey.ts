@@ -10,12 +10,14 @@ import { TransportError, type MemberResponse } from "../client/cluster/transport
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";
 import { detailInFlags } from "./refusals.ts";
 
+type Headers = Readonly<Record<string, string>>;
+
 /** Each member gets `waitMs`. Also asks members that only other members have named. */
-export async function survey(connection: Connection, waitMs: number): Promise<Survey> {
+export async function survey(connection: Connection, waitMs: number, headers: Headers = {}): Promise<Survey> {
   const views = new Map<string, Promise<View>>();
   const look = async (url: string): Promise<void> => {
     if (views.has(url)) return;
-    const view = viewFrom(connection, url, waitMs);
+    const view = viewFrom(connection, url, waitMs, headers);
     views.set(url, view);
     const { cluster } = await view;
     await Promise.all(cluster?.members.map(({ clientUrl }) => look(clientUrl)) ?? []);
@@ -25,8 +27,13 @@ export async function survey(connection: Connection, waitMs: number): Promise<Su
   return { views: seen, cluster: bestPicture(seen) };
 }
 
-async function viewFrom(connection: Connection, url: string, timeoutMs: number): Promise<View> {
-  const exchange = { server: url, method: "GET", path: "/v1/cluster", headers: {}, timeoutMs } as const;
+async function viewFrom(
+  connection: Connection,
+  url: string,
+  timeoutMs: number,
+  headers: Headers,
+): Promise<View> {
+  const exchange = { server: url, method: "GET", path: "/v1/cluster", headers, timeoutMs } as const;
   const askedAtMs = Date.now();
   try {
     const response = await connection.transport.request(exchange);

@@ -193,6 +193,10 @@ export class Member {
         ...(this.#replica === null ? [] : this.#nextStart.checks(this.#replica.status.membership)),
         ...foreignCallChecks(config.id, this.#network.foreignCalls()),
       ],
+      confirmConnections: async () => {
+        await this.reloadCredentials();
+        return this.#replica?.confirmConnections() ?? [];
+      },
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
       watchLimits: { streamsMax: limits.watches, namesBytesMax: oldHeapLimitBytes() / 4 },
       presenceLimits: { sessionsMax: limits.presences },

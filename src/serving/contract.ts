@@ -3,6 +3,7 @@
  * Caller, with which it can `view`, `update`, `register` and `follow`. Protocols need no other part of the member.
  */
 
+import type { Weakness } from "../api/diagnosis/tolerance.ts";
 import type { MemberSetup, ReadinessCheck } from "../api/types.ts";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import type { RollcallError } from "../base/lib/errors.ts";
@@ -196,6 +197,8 @@ export interface Core {
   readonly fileTokens: readonly AccessToken[];
   /** For the comparison with other members. Undefined until the process has set it. */
   readonly setup: MemberSetup | undefined;
+  /** Reads the certificates and the secret again, and tries them on the other members. Resolves with what fails. */
+  readonly confirmConnections: () => Promise<readonly Weakness[]>;
   /** The rights of every token, and the anonymous ones. */
   allRights(): Iterable<Rights>;
   /** The length of a pause of this process, or of a long turn of its event loop, that has just ended. */

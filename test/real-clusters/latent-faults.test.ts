@@ -38,7 +38,7 @@ const toleratedAt = async (cluster: TestCluster, member: MemberProcess) =>
 const put = async (cluster: TestCluster, member: MemberProcess, id: string) =>
   (await cluster.request(member, "PUT", `/v1/services/web/instances/${id}`, instance)).status;
 
-/** Runs the loop of the manual. Its `ssh` restarts a member of this test. Resolves with the members that it restarted. */
+/** Runs the loop of the manual. Its `ssh` restarts a member of this test. Resolves with the members that it restarted, and its outcome. */
 async function rollingRestart(cluster: TestCluster): Promise<readonly string[]> {
   const page = readFileSync(join(root, "src/manual/upgrades.md"), "utf8");
   const [, loop = ""] = /## Restart the members\n[^]*?```sh elsewhere\n([^]*?)```/.exec(page)!;
@@ -57,8 +57,8 @@ async function rollingRestart(cluster: TestCluster): Promise<readonly string[]> 
     loop.replace("https://$member:7401", '"$(eval echo \\$url_$member)"'),
   ].join("\n");
   const env = { ...process.env, ...serverOf(cluster.members) };
-  await new Promise((resolve) => execFile("bash", ["-c", script], { env }, resolve));
-  return restarted;
+  const error = await new Promise((resolve) => execFile("bash", ["-c", script], { env }, resolve));
+  return [...restarted, error === null ? "succeeded" : "failed"];
 }
 
 test("the manual's rolling restart restarts all members, and with a broken options file it ends with one down", async () => {
@@ -67,13 +67,13 @@ test("the manual's rolling restart restarts all members, and with a broken optio
   writeFileSync(config, "{}");
   for (const member of cluster.members) member.start({ config });
   await cluster.ready();
-  expect(await rollingRestart(cluster)).toEqual(["n1", "n2", "n3"]);
+  expect(await rollingRestart(cluster)).toEqual(["n1", "n2", "n3", "succeeded"]);
   await expect.poll(() => problemsAt(cluster.members)).toEqual([]);
 
   writeFileSync(config, '{"electionMS": 500}');
   for (const { pid } of cluster.members) process.kill(pid, "SIGHUP");
   await expect.poll(() => codesAt(cluster.members)).toEqual(["start_fails"]);
-  expect(await rollingRestart(cluster)).toEqual(["n1"]);
+  expect(await rollingRestart(cluster)).toEqual(["n1", "failed"]);
   expect(cluster.members.map(({ isRunning }) => isRunning)).toEqual([false, true, true]);
   // A hurried operator runs the loop for the rest.
   expect(await rollcall(["check", "can-stop", "n2"], serverOf(cluster.members))).toMatchObject({
@@ -99,7 +99,12 @@ test("a wrong peer secret lowers the number and blocks only unsafe changes, whil
   };
   const numbers = () => Promise.all(cluster.members.map((member) => toleratedAt(cluster, member)));
   await expect.poll(numbers).toEqual([1, 1, 1]);
-  reload("x".repeat(32));
+  // Without a signal, and long before the member would read the file by itself.
+  writeFileSync(secretOf(wrong), "x".repeat(32));
+  const canStop = async ({ id }: MemberProcess) =>
+    (await rollcall(["check", "can-stop", id], serverOf([leader]))).status;
+  expect(await canStop(sound)).toBe(1);
+  await expect.poll(() => canStop(wrong)).toBe(0);
   await expect.poll(() => codesAt([leader])).toEqual(["one_failure_left", "peer_unreachable"]);
   expect((await problemsAt([leader]))[1]!.problem).toContain("(secret)");
   expect(await toleratedAt(cluster, leader)).toBe(0);

@@ -85,3 +85,11 @@ export function isKnown({ cause }: Weakness): boolean {
 export function among(ids: readonly string[], weaknesses: readonly Weakness[]): readonly Weakness[] {
   return weaknesses.filter(({ member, peer }) => ids.includes(member) && ids.includes(peer ?? member));
 }
+
+/** `newer` replaces what `older` says about the same members. */
+export function withNewer(older: readonly Weakness[], newer: readonly Weakness[]): readonly Weakness[] {
+  return [
+    ...older.filter((one) => !newer.some(({ member, peer }) => isBetween(one, member, peer))),
+    ...newer,
+  ];
+}

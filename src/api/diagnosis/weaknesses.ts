@@ -173,7 +173,8 @@ export function toleranceInWords(cluster: Cluster, verdicts: readonly Verdict[])
 export function obstacleToStop(member: ClusterMember, cluster: Cluster): string | null {
   if (cluster.leader === null) return "there is no leader";
   const others = votersOf(cluster).filter((id) => id !== member.id);
-  if (member.canStop ?? spareWithout(member, cluster) >= 0) return null;
+  // Only a member knows both halves of a membership that is being changed.
+  if (member.canStop !== false && spareWithout(member, cluster) >= 0) return null;
   if (others.length < cluster.quorum) return `the cluster has only ${counted(others.length + 1, "voter")}`;
   const all = among(others, weaknessesOf(cluster));
   const own = all.filter(({ peer }) => peer === null);

@@ -1,13 +1,14 @@
 import type { Command } from "commander";
-import { addConditionArguments, find, type Condition } from "../condition.ts";
+import { addConditionArguments, find, findingJson, type Condition } from "../condition.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
 export function define(command: Command): void {
   addConditionArguments(command).action(async (condition: Condition, member: string | undefined) => {
     const { connection, printDone } = contextOf(command);
-    const { isMet, words } = await find(connection, condition, member);
+    const finding = await find(connection, condition, member);
+    const { isMet, words } = finding;
     if (!isMet) throw new CommandFailure(exitCodes.failed, words);
-    printDone(words, { ok: true });
+    printDone(words, findingJson(finding));
   });
 }

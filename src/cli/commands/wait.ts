@@ -2,7 +2,7 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
 import { duration } from "../arguments.ts";
-import { addConditionArguments, conditions, find, type Condition } from "../condition.ts";
+import { addConditionArguments, conditions, find, findingJson, type Condition } from "../condition.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
@@ -24,8 +24,10 @@ export function define(command: Command): void {
         // A member that hangs must not prolong the wait.
         const leftMs = Math.max(attemptMsMin, Math.ceil(deadline - performance.now()));
         const timeoutMs = Math.min(connection.timeoutMs, leftMs);
-        const { isMet, words } = await find({ ...connection, timeoutMs }, condition, member);
-        if (isMet) return printDone(words, { ok: true });
+        const finding = await find({ ...connection, timeoutMs }, condition, member);
+        const { isMet, isFinal, words } = finding;
+        if (isMet) return printDone(words, findingJson(finding));
+        if (isFinal === true) throw new CommandFailure(exitCodes.unavailable, words);
         if (performance.now() >= deadline) {
           const what = conditions[condition];
           throw new CommandFailure(exitCodes.unavailable, `${what} after ${timeInWords(waitMs)}. ${words}`);

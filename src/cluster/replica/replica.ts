@@ -9,7 +9,7 @@
 
 import type { ReadinessCheck } from "../../api/types.ts";
 import { readinessChecks, type DownReason } from "../../api/diagnosis/member.ts";
-import { failuresTolerated } from "../../api/diagnosis/tolerance.ts";
+import { failuresTolerated, type Weakness } from "../../api/diagnosis/tolerance.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Effect, MembershipChange, RaftEvent, RaftStatus } from "../raft/io.ts";
 import type { Message } from "../raft/messages.ts";
@@ -191,6 +191,11 @@ export class Replica implements RegistryMember, PeerHandler {
   /** This member has read a new certificate or secret, which the others may refuse. */
   credentialsChanged(): void {
     this.#weaknesses.probes.repeatNow();
+  }
+
+  /** Tries new connections to the others now. Resolves with those that are not known to work. */
+  confirmConnections(): Promise<readonly Weakness[]> {
+    return new Promise((resolve) => this.#weaknesses.probes.confirm(resolve));
   }
 
   /** The data folder is gone. From now on this member acknowledges nothing. */

@@ -162,3 +162,19 @@ test.each(runs(2))(
     }
   },
 );
+
+test("a member that is asked to confirm its connections finds a fault of this moment, and no other", () => {
+  const cluster = new Cluster(1, 3);
+  const [n1, n2] = cluster.running as [SimMember, SimMember];
+  const confirmed = async (): Promise<readonly Weakness[]> => {
+    const found = n1.replica!.confirmConnections();
+    cluster.pass(1_500);
+    return found;
+  };
+  const before = confirmed();
+  cluster.world.network.links.hideFault(n1.id, n2.id);
+  return expect(Promise.all([before, confirmed()])).resolves.toMatchObject([
+    [],
+    [{ peer: n2.id, cause: "connection" }],
+  ]);
+});

@@ -3,7 +3,7 @@
  * worked once: since then a firewall, a name, a certificate or the secret may have changed.
  */
 
-import type { Weakness } from "../../../api/diagnosis/tolerance.ts";
+import { isKnown, type Weakness } from "../../../api/diagnosis/tolerance.ts";
 import type { Member, NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { ProbeFailure } from "../ports.ts";
@@ -11,6 +11,9 @@ import type { ReplicaOptions } from "../settings.ts";
 
 /** The pause after a failure, in intervals of reports. */
 const retryIntervals = 1;
+
+/** How long `confirm` waits, in the same unit. That is enough for a failure and its repetition. */
+const confirmIntervals = 1.25;
 
 /** The probes of one peer, since its connection last opened or closed. */
 interface Probing {
@@ -21,6 +24,7 @@ interface Probing {
   hasJustFailed: boolean;
   isUnderWay: boolean;
   dueAtMs: number;
+  endedAtMs: number;
 }
 
 export class PeerProbes {
@@ -50,15 +54,46 @@ export class PeerProbes {
     for (const probing of this.#peers.values()) probing.dueAtMs = -Infinity;
   }
 
+  /** Like `weaknesses`, from probes of this moment. A probe that has not passed in time does not count as passed. */
+  confirm(done: (weaknesses: readonly Weakness[]) => void): void {
+    const { ports, settings } = this.#options;
+    const startedMs = ports.clock.monotonicMs();
+    // However often this is called, a peer is tried only once in an interval.
+    const sinceMs = startedMs - settings.reportIntervalMs;
+    for (const probing of this.#peers.values())
+      if (probing.endedAtMs < sinceMs && !probing.isUnderWay) probing.dueAtMs = -Infinity;
+    const look = (): void => {
+      const found = this.#weaknessesUnless(
+        ({ hasJustFailed, isUnderWay, dueAtMs }) => !hasJustFailed && !isUnderWay && dueAtMs > -Infinity,
+      );
+      const isLate = ports.clock.monotonicMs() - startedMs >= confirmIntervals * settings.reportIntervalMs;
+      if (isLate || found.every(isKnown)) done(found);
+      else ports.scheduler.after(settings.raft.tickMs, look);
+    };
+    look();
+  }
+
   /** One for each member to which a new connection is not known to work. */
   get weaknesses(): readonly Weakness[] {
+    return this.#weaknessesUnless(() => true);
+  }
+
+  /** `isValid`: whether a probe that has passed still counts. */
+  #weaknessesUnless(isValid: (probing: Probing) => boolean): readonly Weakness[] {
     const member = this.#options.self.id;
     return this.#others.flatMap((other): readonly Weakness[] => {
       const { id: peer } = other;
-      const result = this.#current(other)?.result ?? "unknown";
-      if (result === "passed") return [];
-      if (result !== "unknown") return [{ member, peer, ...result }];
-      return [{ member, peer, cause: "unknown", detail: `${member} has not yet tried ${peer}` }];
+      const probing = this.#current(other);
+      if (probing?.result === "passed" && isValid(probing)) return [];
+      if (typeof probing?.result === "object") return [{ member, peer, ...probing.result }];
+      return [
+        {
+          member,
+          peer,
+          cause: "unknown",
+          detail: `a new connection from ${member} to ${peer} is not confirmed yet`,
+        },
+      ];
     });
   }
 
@@ -81,6 +116,7 @@ export class PeerProbes {
       hasJustFailed: false,
       isUnderWay: false,
       dueAtMs: -Infinity,
+      endedAtMs: -Infinity,
     };
     this.#peers.set(id, probing);
     changed.push(id);
@@ -97,7 +133,8 @@ export class PeerProbes {
       probing.hasJustFailed = failure !== null;
       probing.isUnderWay = false;
       const intervals = failure === null ? settings.probeEveryReports : retryIntervals;
-      const dueAtMs = ports.clock.monotonicMs() + intervals * settings.reportIntervalMs;
+      probing.endedAtMs = ports.clock.monotonicMs();
+      const dueAtMs = probing.endedAtMs + intervals * settings.reportIntervalMs;
       probing.dueAtMs = Math.min(probing.dueAtMs, dueAtMs);
     });
   }

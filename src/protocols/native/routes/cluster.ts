@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
 import { groupsOf, heldCheck } from "../../../api/diagnosis/holds.ts";
-import { canStop } from "../../../api/diagnosis/tolerance.ts";
+import { canStop, failuresTolerated, withNewer, type Weakness } from "../../../api/diagnosis/tolerance.ts";
 import type { ClusterMember, Json } from "../../../api/types.ts";
 import { platform } from "../../../base/config/platform.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -27,9 +27,14 @@ export const getCluster: Endpoint = read({
   policy: policies.inspectMember,
   kind: "diagnostic",
   path: "/v1/cluster",
-  summary: "The cluster as this member sees it. What it says about the other members comes from the leader.",
+  summary:
+    "The cluster as this member sees it. What it says about the other members comes from the leader. With the header `Rollcall-Probe: now`, it first reads its certificates and its secret again, and tries a new connection to each other member.",
   responses: [{ status: 200, description: "The cluster.", schema: schemas.cluster }],
-  handle: clusterResponse,
+  handle: async ({ caller, exchange }) => {
+    // A header instead of a query parameter, which an earlier release would refuse.
+    const probes = exchange.request.headers["rollcall-probe"] === "now";
+    return json(200, await clusterFacts(caller, probes ? await caller.core.confirmConnections() : []));
+  },
 });
 
 export const getHash: Endpoint = read({
@@ -207,11 +212,18 @@ async function clusterResponse({
   return json(200, await clusterFacts(caller));
 }
 
-/** The cluster as this member sees it. What it says about the other members comes from the leader. */
-export async function clusterFacts(caller: Caller): Promise<Json<"cluster">> {
+/**
+ * The cluster as this member sees it. What it says about the other members comes from the leader. `found`: weaknesses of
+ * which the leader may not have heard yet.
+ */
+export async function clusterFacts(
+  caller: Caller,
+  found: readonly Weakness[] = [],
+): Promise<Json<"cluster">> {
   const { member, core, request, rights } = caller;
   const picture = await member.cluster();
   const { raft } = picture;
+  const weaknesses = withNewer(picture.weaknesses, found);
   const expiry = core.shared(HeldExpiry).report(caller);
   return {
     clusterId: picture.clusterId,
@@ -222,13 +234,14 @@ export async function clusterFacts(caller: Caller): Promise<Json<"cluster">> {
     appliedIndex: raft.appliedIndex,
     revision: picture.revision,
     quorum: picture.quorum,
-    failuresTolerated: picture.failuresTolerated,
-    weaknesses: picture.weaknesses,
+    failuresTolerated:
+      found.length === 0 ? picture.failuresTolerated : failuresTolerated(raft.membership, weaknesses),
+    weaknesses,
     members: picture.members.map(({ id, clientUrl, peerUrl }) => ({
       id,
       role: roleOf(picture, id),
       voter: isVoter(picture, id),
-      canStop: canStop(id, raft.membership, picture.weaknesses),
+      canStop: canStop(id, raft.membership, weaknesses),
       // Tools follow these URLs, and must not send their token without TLS.
       clientUrl: request.isEncrypted === true ? withTls(clientUrl) : clientUrl,
       peerUrl,
