@@ -4,6 +4,7 @@
  */
 
 import { stat } from "node:fs/promises";
+import { resolve } from "node:path";
 import { foundingCheck, startFailsCheck } from "../api/diagnosis/member.ts";
 import type { ReadinessCheck } from "../api/types.ts";
 import type { Config } from "../base/config/options.ts";
@@ -21,6 +22,7 @@ export interface OptionsFile {
 
 export class NextStart {
   readonly #id: string;
+  readonly #started: Config;
   readonly #optionsFile: OptionsFile | null;
   readonly #logger: Logger;
   /** The options as they last loaded. */
@@ -32,6 +34,7 @@ export class NextStart {
 
   constructor(config: Config & { readonly id: string }, optionsFile: OptionsFile | null, logger: Logger) {
     this.#id = config.id;
+    this.#started = config;
     this.#config = config;
     this.#optionsFile = optionsFile;
     this.#logger = logger;
@@ -76,6 +79,10 @@ export class NextStart {
       const config = file.read();
       if (config.id !== this.#id)
         throw new ConfigError([`The config file ${file.path} has the id ${config.id}, and not ${this.#id}.`]);
+      if (resolve(config.data) !== resolve(this.#started.data))
+        throw new ConfigError([
+          `The config file ${file.path} has the data folder ${config.data}, but the data is in ${this.#started.data}.`,
+        ]);
       this.#config = config;
     });
   }

@@ -56,9 +56,14 @@ test.each(["path", "tokens", "secret", "key"] as const)(
   },
 );
 
-test("options that name a missing file or another member are reported until they are corrected", async () => {
+test("options that name a missing file, another member or another folder are reported until they are corrected", async () => {
   const { setOptions, warnings, secret } = await aMember();
-  for (const mistake of [{ peerSecretFile: `${secret}.new` }, { id: "n2" }, { electionMS: 500 }]) {
+  for (const mistake of [
+    { peerSecretFile: `${secret}.new` },
+    { id: "n2" },
+    { data: "dtaa" },
+    { electionMS: 500 },
+  ]) {
     setOptions(mistake);
     expect(await warnings()).toMatchObject([{ code: "start_fails" }]);
     setOptions({});

@@ -70,6 +70,8 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
     state === "down" || state === "no answer" || state === "not ready" ? (member ?? []) : [],
   );
   const verdicts = [
+    // The cause comes before its consequences.
+    ...ofMembers.filter(({ code }) => code === "two_clusters"),
     ...(cluster.leader === null ? [noLeader(views, cluster)] : onTolerance(cluster, own)),
     ...onHolds(cluster),
     ...onConnections(weaknesses, absent),
@@ -249,6 +251,10 @@ function onMember(member: ClusterMember, views: readonly View[], cluster: Cluste
   return [...own, ...measured.filter(({ code }) => !own.some((one) => one.code === code))];
 }
 
+function oldFolderOrReplace(id: string): string {
+  return `If its old disk or volume still exists, start it with that. Otherwise: ${rollcall} members replace ${id}`;
+}
+
 /** The checks that explain by themselves why a member takes no part. */
 const ownReasons = ["disk", "state", "member"];
 
@@ -316,7 +322,9 @@ function onSilence(
       member: id,
       state: "not ready",
       problem: `${id} is not ready: ${why}`,
-      advice: `For details: ${rollcall} check ready --server ${clientUrl}`,
+      advice: isWiped(id, cluster)
+        ? oldFolderOrReplace(id)
+        : `For details: ${rollcall} check ready --server ${clientUrl}`,
     });
   }
   if (kind === "untrusted") {
@@ -332,7 +340,7 @@ function onSilence(
       member: id,
       state: "not ready",
       problem: `${wipedCheck(id).detail}.`,
-      advice: `If its old disk or volume still exists, start it with that. Otherwise: ${rollcall} members replace ${id}`,
+      advice: oldFolderOrReplace(id),
     });
   }
   const witness = leader === null || leader === id ? responding : leader;
@@ -434,7 +442,7 @@ const adviceOn: Partial<Record<Code, string>> = {
 };
 
 function sentence(text: string): string {
-  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith("?") ? "" : "."}`;
 }
 
 function onProgress({ id, role, appliedIndex }: ClusterMember, cluster: Cluster): readonly Verdict[] {

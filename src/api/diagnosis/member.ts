@@ -242,7 +242,7 @@ export function previousSecretCheck(id: string): ReadinessCheck {
 
 /** `reason`: sentences that name the file. */
 export function startFailsCheck(id: string, reason: string): ReadinessCheck {
-  const detail = `the next start of ${id} will fail. ${reason.replace(/[.?]$/, "")}`;
+  const detail = `the next start of ${id} will fail. ${reason.replace(/\.$/, "")}`;
   return { name: "next_start", ok: true, detail, code: "start_fails", member: id };
 }
 

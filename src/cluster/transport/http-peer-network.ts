@@ -6,6 +6,7 @@
 
 import type { AddressInfo } from "node:net";
 import { LRUCache } from "lru-cache";
+import { connectionRefused } from "../../base/lib/connection-failure.ts";
 import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import type { Message } from "../raft/messages.ts";
@@ -278,8 +279,9 @@ export class HttpPeerNetwork implements PeerNetwork {
     if (failure !== null && isConnected)
       this.#problems.report(id, "probe", `a new connection fails: ${failure.detail}`);
     else this.#problems.clear(id, "probe");
-    // This shows an old address in DNS, or a copy that runs in place of the member.
-    if (failure?.cause !== "connection" || origin === null || isConnected) return failure;
+    // This shows an old address in DNS, or a copy that runs in place of the member. A firewall usually stays silent.
+    if (failure?.detail.endsWith(connectionRefused) !== true || origin === null || isConnected)
+      return failure;
     return { ...failure, detail: `${failure.detail}, but ${id} connects from ${origin}` };
   }
 

@@ -28,7 +28,7 @@ test("a live voter cannot be removed while the voters that remain do not answer,
   for (const id of [live, leader]) {
     const refused = change(cluster, live, { kind: "remove", id });
     expect(refused).toMatchObject({ code: "conflict", outcome: "not_applied" });
-    expect(refused?.message).toContain(`Start, repair or remove ${lost} first`);
+    expect(refused?.message).toContain(`The trouble is with ${lost}.`);
   }
   cluster.mustSubmit(live, register("a"));
   expect(change(cluster, live, { kind: "remove", id: lost })).toBeNull();
@@ -40,7 +40,7 @@ test("a voter that was cut off just now counts as silent", () => {
   const [lost, live] = followers as [string, string];
   cluster.isolate(lost);
   expect(change(cluster, leader, { kind: "remove", id: live })?.message).toContain(
-    `Start, repair or remove ${lost} first`,
+    `The trouble is with ${lost}.`,
   );
   cluster.heal();
   cluster.time.runFor(2_000);

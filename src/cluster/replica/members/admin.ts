@@ -330,7 +330,7 @@ function refusal(
   switch (reason) {
     case "noQuorumAnswers": {
       const names = silent === undefined || silent.length === 0 ? "some of them" : silent.join(" and ");
-      const detail = `${what} was refused: the cluster would lose its quorum, because too few of its voters respond and can connect to each other. Start, repair or remove ${names} first. To see what is wrong: ${rollcall} doctor`;
+      const detail = `${what} was refused: the cluster would lose its quorum, because too few of its voters respond and can connect to each other. The trouble is with ${names}. First start, repair or remove the member at fault. To see which, and why: ${rollcall} doctor`;
       return new RollcallError("conflict", detail);
     }
     case "invalidChange":
