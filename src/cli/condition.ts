@@ -1,7 +1,7 @@
 /** The conditions of `wait` and `check`. */
 
 import { Argument, type Command } from "commander";
-import { withNewer } from "../api/diagnosis/tolerance.ts";
+import { withNewer, type Weakness } from "../api/diagnosis/tolerance.ts";
 import { obstacleToStop, weaknessesOf } from "../api/diagnosis/weaknesses.ts";
 import { problemsOf, type View } from "../api/diagnosis/cluster.ts";
 import type { Cluster } from "../api/types.ts";
@@ -100,7 +100,18 @@ function withOwnProbes(cluster: Cluster, views: readonly View[]): Cluster {
       ? (one.weaknesses ?? []).filter(({ member, peer }) => member === one.member && peer !== null)
       : [],
   );
-  return { ...cluster, weaknesses: withNewer(weaknessesOf(cluster), own) };
+  // A member that is slow to respond may be waiting for a probe that fails.
+  const silent = cluster.members
+    .filter(({ clientUrl }) =>
+      views.some((view) => view.url === clientUrl && view.cluster === null && view.kind === "silent"),
+    )
+    .map(({ id }): Weakness => ({
+      member: id,
+      peer: null,
+      cause: "unknown",
+      detail: `${id} does not answer`,
+    }));
+  return { ...cluster, weaknesses: withNewer(weaknessesOf(cluster), [...own, ...silent]) };
 }
 
 /** Asks all members at once. One where the condition holds is enough. */
