@@ -95,6 +95,12 @@ export function errorFromResponse(
   const outcome = isOutcome(problem.outcome) ? problem.outcome : outcomeOf(response.status, isWrite);
   const said = [problem.detail, problem.title].find((text) => typeof text === "string");
   const detail = said ?? strangerIn(response);
+  // A member sends this 429 in place of a 401, and only for a wrong token. Our own retries soon reach its limit.
+  if (response.status === 429 && detail.startsWith("Too many wrong tokens")) {
+    const why = `This cluster does not accept the token. ${detail}`;
+    const body = JSON.stringify({ ...problem, code: "unauthenticated", retryable: false, detail: why });
+    return errorFromResponse({ ...response, status: 401, body }, asked, server, isWrite);
+  }
   return new RegistryError(code, `${asked} at ${server}: ${detail}`, {
     status: response.status,
     detail,

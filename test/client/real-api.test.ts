@@ -1,10 +1,11 @@
 // The SDK against the API as it really is: the server of src/protocols/native before a real registry, without consensus.
 // What the stand-in of the other tests only pretends is held against the truth here.
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
 import type { WatchEvent } from "../../src/client/types.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
+import { failureLimits } from "../../src/serving/tokens.ts";
 import { serve } from "../protocols/native/harness.ts";
 
 async function start() {
@@ -110,6 +111,21 @@ test("a refusal of the registry arrives with its field", async () => {
     .catch((error: unknown) => error as { errors: { pointer: string }[] });
   expect(refused).toMatchObject({ code: "invalid_argument", status: 400, outcome: "not_applied" });
   expect((refused as { errors: { pointer: string }[] }).errors[0]?.pointer).toBe("/port");
+});
+
+test("a wrong token stays a refusal after the member has begun to limit wrong tokens", async () => {
+  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  const clock = vi.spyOn(performance, "now").mockReturnValue(Math.ceil(performance.now()));
+  onTestFinished(() => [warned, clock].forEach((spy) => spy.mockRestore()));
+  const { url, get } = await serve({ tokens: [] });
+  const ask = () => get("/v1/services", { authorization: "Bearer ended" });
+  for (let i = 0; i < failureLimits.failuresMax; i += 1) await ask();
+  expect((await ask()).status).toBe(429);
+  const registry = new Registry({ servers: url, token: "ended", deregisterOnExit: false });
+  onTestFinished(() => registry.close());
+  const refusal = { code: "unauthenticated", retryable: false };
+  await expect(registry.register(web)).rejects.toMatchObject({ ...refusal, outcome: "not_applied" });
+  await expect(registry.service("web").fetch("/")).rejects.toMatchObject(refusal);
 });
 
 test("a misspelt filter is refused, with the name that was probably meant", async () => {
