@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { createServer as createHttpServer } from "node:http";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -90,6 +91,20 @@ test("run --version starts the program, and registers that version", async () =>
   expect(await (await fetch(`${url}/v1/services/web/instances`)).json()).toMatchObject({
     instances: [{ version: "2" }],
   });
+});
+
+test("run reports a refused registration once, however often it tries", async () => {
+  let requests = 0;
+  const member = createHttpServer((_request, response) => {
+    requests += 1;
+    response.writeHead(403).end(JSON.stringify({ code: "forbidden", detail: "It may not write." }));
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void member.close());
+  await once(member, "listening");
+  const { output, printed } = await startRun(`http://127.0.0.1:${(member.address() as AddressInfo).port}`);
+  await printed("It may not write.");
+  await waitFor(() => requests >= 3, { what: "it has tried three times" });
+  expect(output().match(/Not registered yet/g)).toHaveLength(1);
 });
 
 test("a program that does not exist is reported", async () => {

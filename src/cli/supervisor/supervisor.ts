@@ -6,7 +6,7 @@ import { backoffMs } from "../../base/lib/backoff.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { defaultId } from "../../client/provider/own-address.ts";
-import type { Declaration, Registry } from "../../client/registry.ts";
+import { RegistryError, type Declaration, type Registry } from "../../client/registry.ts";
 import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { note } from "../output.ts";
@@ -94,6 +94,7 @@ export class Supervisor {
   /** Never rejects, because the program also works without a registry. */
   async #register(child: ChildProgram, end: AbortSignal): Promise<void> {
     const { declaration } = this.#supervised;
+    const causes = new Set<string>();
     while (!end.aborted) {
       try {
         const host = await awaitOpenPort(declaration, this.#servers, end);
@@ -108,7 +109,10 @@ export class Supervisor {
         return note(`Registered as ${writeInstance({ service: declaration.service, id })}.`);
       } catch (error) {
         if (end.aborted) return;
-        note(`Not registered yet: ${failureInWords(error as Error)}`);
+        // Not by the message of a refusal, which names the member that was asked.
+        const cause = error instanceof RegistryError ? error.code : String(error);
+        if (!causes.has(cause)) note(`Not registered yet: ${failureInWords(error as Error)}`);
+        causes.add(cause);
         await sleep(registerRetryMs);
       }
     }
