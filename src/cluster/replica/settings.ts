@@ -127,7 +127,10 @@ export interface ReplicaSettings {
   readonly diskReserveBytes: number;
   /** How often members report their health to each other. */
   readonly reportIntervalMs: number;
-  /** Members try a new connection to each other once in this many reports. Each costs a TLS handshake. */
+  /**
+   * Members try a new connection to each other once in this many reports. Each costs a TLS handshake. With its timeouts and
+   * its repetition, a fault has to show within 30 s.
+   */
   readonly probeEveryReports: number;
   /** Members hash their states after every this many entries, and at least every two seconds. */
   readonly hashEveryEntries: number;
@@ -167,6 +170,6 @@ export const defaultReplicaSettings: ReplicaSettings = {
   diskSoftBytes: 128 * 1024 * 1024,
   diskReserveBytes: 64 * 1024 * 1024,
   reportIntervalMs: 1_000,
-  probeEveryReports: 15,
+  probeEveryReports: 20,
   hashEveryEntries: 512,
 };

@@ -30,7 +30,10 @@ export interface TransportLimits {
   readonly silenceHeartbeatsMax: number;
   /** The longest wait for the head of a response, milliseconds. */
   readonly responseTimeoutMs: number;
-  /** The longest wait of a probe for a host name, milliseconds. A resolver asks its second server after 5 s. */
+  /**
+   * The longest wait of a probe for a host name, milliseconds. The repeated probe waits for the same lookup, so a resolver
+   * that asks its second server after 5 s is in time.
+   */
   readonly lookupTimeoutMs: number;
   /** The longest time to receive a body, milliseconds. */
   readonly bodyTimeoutMs: number;
@@ -55,7 +58,7 @@ export const defaultTransportLimits: TransportLimits = {
   linkHeartbeatMs: 1000,
   silenceHeartbeatsMax: 3,
   responseTimeoutMs: 2000,
-  lookupTimeoutMs: 6000,
+  lookupTimeoutMs: 3000,
   bodyTimeoutMs: 10_000,
   backoffFirstMs: 50,
   backoffMaxMs: 1000,
