@@ -231,6 +231,8 @@ export class Registry extends EventEmitter<RegistryEvents> {
     try {
       await registration.start(options);
     } catch (error) {
+      // A stop has overtaken it. An error would crash the program, which is about to end in order.
+      if (registration.state === "closed" && this.#stopping?.isOver === false) return registration;
       await registration.close({ signal: options.signal });
       throw error;
     }

@@ -65,6 +65,8 @@ const lastLookMs = 250;
 const lastCallsMs = 500;
 /** Deregistering begins this long before the deadline at the latest, even if requests are still open. */
 const deregisterMs = 1_000;
+/** Open requests leave this share of the time to the program's own step. An event stream would take all of it. */
+const shareOfStep = 0.2;
 
 export class Stopping {
   /** Resolves with whether the cluster has confirmed that all instances are gone. Never rejects. */
@@ -72,6 +74,7 @@ export class Stopping {
   readonly #clock: Clock;
   readonly #observer: DrainObserver | undefined;
   readonly #drainEnd: Deadline;
+  readonly #stepBegins: Deadline;
   readonly #deregistering: Deadline;
   readonly #end: Deadline;
   readonly #hurry = new AbortController();
@@ -96,6 +99,7 @@ export class Stopping {
     this.#observer = observer;
     this.#clock = clock;
     this.#drainEnd = new Deadline(clock);
+    this.#stepBegins = new Deadline(clock);
     this.#deregistering = new Deadline(clock);
     this.#end = new Deadline(clock);
     this.#schedule(times);
@@ -132,6 +136,7 @@ export class Stopping {
     this.#pollsUntilMs = this.#clock.now() + drainMs;
     this.#lastCallsMs = Math.min(lastCallsMs, shutdownMs / 10);
     this.#drainEnd.set(Math.min(drainEndMs, deregisterAfterMs));
+    this.#stepBegins.set(shutdownMs * (1 - shareOfStep));
     this.#deregistering.set(deregisterAfterMs);
     this.#end.set(shutdownMs);
   }
@@ -150,7 +155,8 @@ export class Stopping {
     const [isGone, isRestGone] = await Promise.all([early, this.#deregister(leavers()), served]);
     await this.#stepsDone();
     this.#isOver = true;
-    for (const deadline of [this.#drainEnd, this.#deregistering, this.#end]) deadline.cancel();
+    for (const deadline of [this.#drainEnd, this.#stepBegins, this.#deregistering, this.#end])
+      deadline.cancel();
     return isGone && isRestGone;
   }
 
@@ -182,7 +188,9 @@ export class Stopping {
     const drained = await Promise.all(leavers.map((leaver) => leaver.drain(limits)));
     if (servers.length > 0 || drained.includes(true))
       await sleep(this.#clock, this.#lastCallsMs, this.#hurry.signal).catch(() => {});
-    await Promise.all(servers.map((server) => finishRequests(server, this.#end.signal)));
+    const hasStep = [...this.#steps.keys()].some((step) => step !== undefined);
+    const { signal: cutOff } = hasStep ? this.#stepBegins : this.#end;
+    await Promise.all(servers.map((server) => finishRequests(server, cutOff)));
     this.#served.resolve();
     await this.#stepsDone();
   }

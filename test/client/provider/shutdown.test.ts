@@ -384,3 +384,33 @@ test.for(["shutDown", "close"] as const)("a server that closes after %s() gets n
   await new Promise((resolve) => server.close(resolve));
   expect(warned.mock.calls).toEqual([]);
 });
+
+test("a response that never ends leaves the program's step a fifth of the time", async () => {
+  const clock = new HandClock();
+  const { fake, registry } = await startClient(1, {}, { clock });
+  const server = createServer((_request, response) => response.write("event")).listen(0, "127.0.0.1");
+  await registry.register({ service: "echo", id: "e1", server });
+  const stream = request({ host: "127.0.0.1", port: (server.address() as AddressInfo).port }).end();
+  await once(stream, "response");
+  stream.on("error", () => {});
+  fake.misbehave = () => "hang";
+  const began: unknown[] = [];
+  const stopped = registry.shutDown({
+    shutdownMs: 10_000,
+    stop: ({ aborted }) => began.push(clock.now(), aborted),
+  });
+  await clock.advance(10_000);
+  await stopped;
+  expect(began).toEqual([8_000, false]);
+});
+
+test("a signal during a slow first health check ends the registration without an error", async () => {
+  const signals = new FakeProcess();
+  const { fake, registry } = await startClient(1, { deregisterOnExit: true }, { signals });
+  const asked = Promise.withResolvers<void>();
+  const health = (): Promise<boolean> => new Promise(() => asked.resolve());
+  const registering = registry.register({ service: "echo", id: "e1", port: 80, health });
+  await asked.promise;
+  signals.emit("SIGTERM");
+  expect([(await registering).state, fake.get("echo", "e1")]).toEqual(["closed", undefined]);
+});
