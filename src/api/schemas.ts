@@ -640,7 +640,9 @@ export const cluster = z
           detail: z.string().describe("The same in words."),
         }),
       )
-      .describe("Why the cluster tolerates fewer failures than its size allows. Learners are listed too."),
+      .describe(
+        "Why the cluster tolerates fewer failures than its size allows. Of learners, it has only the connections that fail.",
+      ),
     members: z
       .array(
         z.strictObject({

@@ -5,7 +5,13 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
 import { groupsOf, heldCheck } from "../../../api/diagnosis/holds.ts";
-import { canStop, failuresTolerated, withNewer, type Weakness } from "../../../api/diagnosis/tolerance.ts";
+import {
+  canStop,
+  failuresTolerated,
+  isKnown,
+  withNewer,
+  type Weakness,
+} from "../../../api/diagnosis/tolerance.ts";
 import type { ClusterMember, Json } from "../../../api/types.ts";
 import { platform } from "../../../base/config/platform.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -223,7 +229,12 @@ export async function clusterFacts(
   const { member, core, request, rights } = caller;
   const picture = await member.cluster();
   const { raft } = picture;
-  const weaknesses = withNewer(picture.weaknesses, found);
+  // A learner counts for nothing, and a new one is behind anyway. But a connection that fails would stop its promotion.
+  const weaknesses = withNewer(picture.weaknesses, found).filter((one) =>
+    one.peer !== null && isKnown(one)
+      ? true
+      : isVoter(picture, one.member) && isVoter(picture, one.peer ?? one.member),
+  );
   const expiry = core.shared(HeldExpiry).report(caller);
   return {
     clusterId: picture.clusterId,
