@@ -123,6 +123,7 @@ const cluster = {
   checks: [{ name: "leader", ok: true, detail: "" }],
   expiry: { mode: "on", holds: [] },
   requests: { perSecond: 35, token: null, address: { name: "127.0.0.1", percent: 100 } },
+  setup: { tokens: false, gateways: [] },
 };
 
 const anonymous = { grants: { write: ["services"] }, networks: ["10.0.0.0/8"] };
