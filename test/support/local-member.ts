@@ -281,7 +281,12 @@ export class LocalMember implements RegistryMember {
       revision: this.registry.revision,
       quorum: 2,
       failuresTolerated: 1,
-      weaknesses: [],
+      weaknesses: [
+        { member: "n3", peer: null, cause: "recovering", detail: "n3 is recovering lost log entries" },
+        ...this.readiness()
+          .filter(({ name, ok }) => name === "disk" && !ok)
+          .map(({ detail }) => ({ member: this.id, peer: null, cause: "disk", detail }) as const),
+      ],
       health: new Map([[this.id, { writeMs: 0.4, lagMs: 0 }]]),
       peers: [
         {
