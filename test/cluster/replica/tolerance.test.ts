@@ -178,3 +178,13 @@ test("a member that is asked to confirm its connections finds a fault of this mo
     [{ peer: n2.id, cause: "connection" }],
   ]);
 });
+
+test("a follower that has died is called down before any of its connections is blamed", () => {
+  const cluster = new Cluster(1, 3);
+  const { leader } = cluster;
+  const dead = cluster.running.find((member) => member !== leader)!;
+  cluster.world.crash(dead, false);
+  cluster.pass(700);
+  const known = cluster.weaknessesAt(leader).filter(({ cause }) => cause !== "unknown");
+  expect(known).toMatchObject([{ member: dead.id, cause: "down" }]);
+});

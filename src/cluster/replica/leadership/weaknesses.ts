@@ -126,7 +126,10 @@ export class Weaknesses {
     const [oldest] = this.#marks;
     const isNewTerm = this.#marks.length <= behindIntervals;
     if (recovering) return { cause: "recovering", detail: `${id} is recovering lost log entries` };
-    if (!reachable) {
+    // Raft gives a silent member two election timeouts. By then, failed probes would blame the network for its death.
+    const { reportIntervalMs, raft } = this.#options.settings;
+    const silentMs = Math.max(reportIntervalMs / 2, 2 * raft.heartbeatTicks * raft.tickMs);
+    if (!reachable || (!this.#isConnected(id) && (lastContactMs ?? 0) > silentMs)) {
       // A new leader has not heard from anybody.
       const isEarly = isNewTerm && lastContactMs === null && this.#isConnected(id);
       const detail = `${id} does not respond to the leader`;
@@ -134,7 +137,7 @@ export class Weaknesses {
     }
     if (oldest?.term === this.#driver.core.term && matchIndex >= oldest.index) return null;
     if (isNewTerm || oldest?.term !== this.#driver.core.term) return unknown(`${id} lacks log entries`);
-    const seconds = Math.round((behindIntervals * this.#options.settings.reportIntervalMs) / 1_000);
+    const seconds = Math.round((behindIntervals * reportIntervalMs) / 1_000);
     return {
       cause: "behind",
       detail: `${id} responds, but lacks log entries that are over ${seconds} s old`,
