@@ -79,6 +79,9 @@ const certificateWarningMs = 86_400_000;
 /** How often a member looks whether its data folder is still there, milliseconds. */
 const folderCheckMs = 1_000;
 
+/** The same while it writes nothing. Each look wakes a thread. */
+const folderCheckAtRestMs = 5_000;
+
 /** How long a founder listens for an earlier cluster, milliseconds. Its members try again at least every 3 s. */
 const founderListensMs = 4_000;
 
@@ -420,8 +423,12 @@ export class Member {
 
   #watchFolder(replica: Replica): void {
     const folder = this.#storage.presence();
+    let checked = { index: -1, atMs: 0 };
     this.#core.every("check of the data folder", folderCheckMs, async () => {
-      const loss = replica.status.storageFailed ? null : await folder.loss();
+      const [{ lastIndex: index, storageFailed }, atMs] = [replica.status, nodeClock.monotonicMs()];
+      if (storageFailed || (index === checked.index && atMs - checked.atMs < folderCheckAtRestMs)) return;
+      checked = { index, atMs };
+      const loss = await folder.loss();
       if (loss !== null) replica.folderLost(loss);
     });
   }

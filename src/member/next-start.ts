@@ -119,9 +119,8 @@ export class NextStart {
       peerSecretFile,
       ...tlsFilesOf(this.#config).flat(),
     ];
-    const states = new Map<string, string>();
-    for (const path of new Set(named)) if (path !== null) states.set(path, await stateOf(path));
-    return states;
+    const paths = [...new Set(named)].filter((path) => path !== null);
+    return new Map(await Promise.all(paths.map(async (path) => [path, await stateOf(path)] as const)));
   }
 }
 
