@@ -43,7 +43,12 @@ export function failuresTolerated(voters: Voters, weaknesses: readonly Weakness[
 
 /** Whether writes go on without this member. */
 export function canStop(id: string, voters: Voters, weaknesses: readonly Weakness[]): boolean {
-  return spareVoters(voters, [...weaknesses, { member: id, peer: null, cause: "stopping", detail: "" }]) >= 0;
+  return spareVoters(voters, withStopped(id, weaknesses)) >= 0;
+}
+
+/** The weaknesses after this member has been stopped. */
+export function withStopped(member: string, weaknesses: readonly Weakness[]): readonly Weakness[] {
+  return [...weaknesses, { member, peer: null, cause: "stopping", detail: "" }];
 }
 
 /**

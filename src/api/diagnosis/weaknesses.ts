@@ -3,7 +3,14 @@
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Cluster, ClusterMember } from "../types.ts";
-import { among, isKnown, spareVoters, type ConnectionCause, type Weakness } from "./tolerance.ts";
+import {
+  among,
+  isKnown,
+  spareVoters,
+  withStopped,
+  type ConnectionCause,
+  type Weakness,
+} from "./tolerance.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 
 /** A member of a release before 1.3 says only who responds. */
@@ -185,8 +192,8 @@ export function obstacleToStop(member: ClusterMember, cluster: Cluster): string 
   return reasons.length === 0 ? "a membership change is under way" : [...new Set(reasons)].join("; ");
 }
 
-function spareWithout({ id: member }: ClusterMember, cluster: Cluster): number {
-  return spareBy(cluster, [...weaknessesOf(cluster), { member, peer: null, cause: "stopping", detail: "" }]);
+function spareWithout({ id }: ClusterMember, cluster: Cluster): number {
+  return spareBy(cluster, withStopped(id, weaknessesOf(cluster)));
 }
 
 /** What happens when the process of this member is stopped now, for example for an upgrade. */
