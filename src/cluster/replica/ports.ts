@@ -24,6 +24,7 @@ import type {
   SnapshotMeta,
   Term,
 } from "../raft/types.ts";
+import type { BatchLabel } from "../../state/machine/batch-label.ts";
 import type { CommandResult } from "../../state/machine/commands.ts";
 import type { StateRecord } from "../../state/common/record-format.ts";
 import type { StateChanges } from "../../state/common/records.ts";
@@ -107,6 +108,11 @@ export interface StateStore {
 export type PeerRequest =
   /** A batch for the leader to propose, if it still leads this term. `budgetMs`: the time left. */
   | { readonly kind: "propose"; readonly term: Term; readonly budgetMs: number; readonly payload: Uint8Array }
+  /**
+   * The leader of this term must propose no more batches of the sender up to this number. It responds with `done` and
+   * the last index of its log. Members before 1.3 refuse the request.
+   */
+  | ({ readonly kind: "withdraw"; readonly term: Term } & BatchLabel)
   | { readonly kind: "changeMembership"; readonly budgetMs: number; readonly change: MembershipChange }
   | { readonly kind: "transfer"; readonly to: NodeId | null }
   /** The leader's view of all members. */

@@ -70,7 +70,9 @@ import { SnapshotWriter } from "./snapshots/snapshot-writer.ts";
 import { Expiry } from "./expiry/expiry.ts";
 import { OwnTrouble } from "./expiry/own-trouble.ts";
 import { Proposals } from "./writes/proposals.ts";
+import { ReceivedBatches } from "./writes/received-batches.ts";
 import { Renewals } from "./writes/renewals.ts";
+import { SentBatches } from "./writes/sent-batches.ts";
 import { Writes } from "./writes/writes.ts";
 
 /** The state that a member continues from when it starts. */
@@ -93,6 +95,8 @@ export class Replica implements RegistryMember, PeerHandler {
   readonly #driver: RaftDriver;
   readonly #persistQueue: PersistQueue;
   readonly #proposals: Proposals;
+  readonly #receivedBatches: ReceivedBatches;
+  readonly #sentBatches: SentBatches;
   readonly #applier: Applier;
   readonly #expiry: Expiry;
   readonly #snapshotOffers: SnapshotOffers;
@@ -114,7 +118,9 @@ export class Replica implements RegistryMember, PeerHandler {
     const persistQueue = new PersistQueue(options, driver, measurements);
     const stateHashes = new StateHashes(options, driver);
     const proposals = new Proposals();
-    const applier = new Applier(options, driver, proposals, stateHashes, registry, base);
+    const receivedBatches = new ReceivedBatches(options.ports.clock, driver, proposals);
+    const sentBatches = new SentBatches(options, driver, receivedBatches);
+    const applier = new Applier(options, driver, proposals, sentBatches, stateHashes, registry, base);
     const snapshotWriter = new SnapshotWriter(options, driver, applier);
     const diskSpace = new DiskSpace(options, persistQueue, snapshotWriter);
     this.#options = options;
@@ -123,6 +129,8 @@ export class Replica implements RegistryMember, PeerHandler {
     this.#stateHashes = stateHashes;
     this.#persistQueue = persistQueue;
     this.#proposals = proposals;
+    this.#receivedBatches = receivedBatches;
+    this.#sentBatches = sentBatches;
     this.#applier = applier;
     this.snapshotWriter = snapshotWriter;
     this.#snapshotOffers = new SnapshotOffers(options, driver);
@@ -150,7 +158,7 @@ export class Replica implements RegistryMember, PeerHandler {
       options,
       driver,
       applier,
-      proposals,
+      sentBatches,
       this.#health,
       this.capacity,
       this.#upgrades,
@@ -316,6 +324,7 @@ export class Replica implements RegistryMember, PeerHandler {
 
   #passTime(): void {
     const { nowMs } = this.#driver;
+    this.#sentBatches.tick(this.#applier.base.last, nowMs);
     this.writes.expire(nowMs);
     this.renewals.expire(nowMs);
     this.#proposals.expire(nowMs);
@@ -610,7 +619,9 @@ export class Replica implements RegistryMember, PeerHandler {
   handleRequest(_from: NodeId, request: PeerRequest, respond: (response: PeerResponse) => void): void {
     switch (request.kind) {
       case "propose":
-        return this.#driver.inTurn(() => this.writes.proposeForwarded(request, respond));
+        return this.#driver.inTurn(() => this.#receivedBatches.propose(request, respond));
+      case "withdraw":
+        return this.#driver.inTurn(() => respond(this.#receivedBatches.withdraw(request)));
       case "changeMembership":
       case "transfer":
       case "clusterStatus":

@@ -149,35 +149,53 @@ test("a write that was overwritten is sent to the next leader, and takes effect 
   for (const id of cluster.ids) expect(listed(id)).toEqual(["first", "late"]);
 });
 
-test("a forwarded write whose answer is lost is unknown, unless an idempotency key allows a second try", () => {
+test("a forwarded write whose response is lost gets its result from the follower's log", () => {
+  const [follower] = others(cluster.waitForLeader());
+  cluster.replyFilter = (_to, request) => (request.kind === "propose" ? "lost" : "delivered");
+  const end = cluster.submit(follower, register("a"), { timeoutMs: 400 });
+  expect(end).toMatchObject({ kind: "result", result: { ok: true, created: true } });
+});
+
+test("a write that a snapshot hides is unknown, unless an idempotency key allows a second try", () => {
+  cluster = start({ settings: { retainEntries: 2, snapshotSyncIntervalMs: 100, flushIntervalMs: 50 } });
   const leader = cluster.waitForLeader();
   const [follower] = others(leader);
-  let losses = 1;
-  cluster.replyFilter = (_to, request) => (request.kind === "propose" && losses-- > 0 ? "lost" : "delivered");
-  const unknown = cluster.submit(follower, register("a"), { timeoutMs: 400 });
-  expect(unknown).toMatchObject({ kind: "error", error: { outcome: "unknown" } });
-  losses = 1;
-  const revision = cluster.replica(leader).registry.revision;
-  let end: unknown = null;
-  cluster
-    .replica(follower)
-    .writes.submit(
-      deregister("a"),
-      { timeoutMs: 2000, idempotencyKey: "k1", by: null },
-      (answer) => (end = answer),
-    );
-  cluster.time.runUntil(
-    () => cluster.replica(follower).registry.revision > revision,
-    1000,
-    "the deregistration at the follower",
-  );
-  expect(end).toBeNull();
-  cluster.crash(leader);
-  cluster.time.runUntil(() => end !== null, 5000, "an answer to the keyed write");
-  expect(end).toMatchObject({
-    kind: "result",
-    result: { ok: true, kind: "deregister", revision: revision + 1 },
-  });
+  cluster.waitForAgreement();
+  cluster.replyFilter = (to, request) => (to === leader && request.kind === "propose" ? "lost" : "delivered");
+  cluster.messageFilter = ({ to, type }) => to !== follower || type === "heartbeat";
+  const ends: WriteResponse[] = [];
+  for (const idempotencyKey of [null, "k1"]) {
+    const options = { timeoutMs: 60_000, idempotencyKey, by: null };
+    cluster
+      .replica(follower)
+      .writes.submit(register(`a-${idempotencyKey}`), options, (end) => ends.push(end));
+  }
+  for (let n = 0; n < 30; n += 1) cluster.mustSubmit(leader, register(`b${n}`));
+  cluster.time.runFor(1_000);
+  cluster.messageFilter = () => true;
+  cluster.waitForAgreement();
+  cluster.isolate(leader);
+  cluster.time.runUntil(() => ends.length === 2, 10_000, "both responses");
+  expect(ends).toMatchObject([
+    { kind: "error", error: { outcome: "unknown", message: expect.stringContaining("snapshot") as string } },
+    { kind: "result", result: { ok: true, created: true } },
+  ]);
+});
+
+test("a write that the last leader has lost does not overwrite a later one", () => {
+  const leader = cluster.waitForLeader();
+  cluster.waitForAgreement();
+  cluster.isolate(leader);
+  const ports: Record<string, number[]> = {};
+  const sent = Array.from({ length: 60 }, (_, n) => n + 1);
+  for (const port of sent) {
+    for (const id of others(leader)) {
+      const options = { timeoutMs: 10_000, idempotencyKey: null, by: null };
+      cluster.replica(id).writes.submit(register(id, { port }), options, () => (ports[id] ??= []).push(port));
+    }
+    cluster.time.runFor(70);
+  }
+  expect(Object.values(ports)).toEqual([sent, sent]);
 });
 
 test("renewals within the window become one entry, and each is answered", () => {

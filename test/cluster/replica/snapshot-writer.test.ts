@@ -10,6 +10,7 @@ import type {
   StorageDone,
   StorageFailure,
 } from "../../../src/cluster/replica/ports.ts";
+import type { SentBatches } from "../../../src/cluster/replica/writes/sent-batches.ts";
 import { Proposals } from "../../../src/cluster/replica/writes/proposals.ts";
 import { numberKey } from "../../../src/state/common/records.ts";
 import { eventLimits } from "../../../src/state/machine/events.ts";
@@ -51,6 +52,7 @@ function bench() {
     options,
     driver as unknown as RaftDriver,
     new Proposals(),
+    { applied: () => {}, jumpedTo: () => {} } as unknown as SentBatches,
     new StateHashes(options, driver as unknown as RaftDriver),
     new Machine(),
     emptyBase,

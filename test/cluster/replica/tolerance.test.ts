@@ -5,11 +5,10 @@
 
 import { expect, test } from "vitest";
 import { canStop, failuresTolerated, type Weakness } from "../../../src/api/diagnosis/tolerance.ts";
-import { defaultReplicaSettings } from "../../../src/cluster/replica/settings.ts";
 import { register } from "../../support/commands.ts";
-import { optionsFor } from "../../simulation/options.ts";
+import { productionWorld } from "../../simulation/production-world.ts";
 import { Random } from "../../simulation/random.ts";
-import { Simulation } from "../../simulation/simulation.ts";
+import type { Simulation } from "../../simulation/simulation.ts";
 import type { SimMember } from "../../simulation/world/member.ts";
 
 /** Within this time a fault has to show. */
@@ -22,15 +21,7 @@ class Cluster {
 
   constructor(seed: number, members: number) {
     this.random = new Random(seed);
-    const drawn = optionsFor(seed, { members, noFaults: true });
-    this.world = new Simulation({
-      ...drawn,
-      settings: defaultReplicaSettings,
-      network: { ...drawn.network, latencyMs: 1, jitterMs: 1, lossChance: 0, stragglerChance: 0 },
-      disk: { writeMs: 0.2, syncMs: 2 },
-      upgradedWithinStarts: 1,
-    });
-    this.world.startMembers();
+    this.world = productionWorld(seed, members);
     this.pass(this.random.between(5_000, 20_000));
   }
 

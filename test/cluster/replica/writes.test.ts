@@ -12,6 +12,9 @@ import type { Health } from "../../../src/cluster/replica/leadership/health.ts";
 import type { PeerNetwork, PeerOutcome, PeerResponse } from "../../../src/cluster/replica/ports.ts";
 import type { ReplicaSettings } from "../../../src/cluster/replica/settings.ts";
 import { Proposals } from "../../../src/cluster/replica/writes/proposals.ts";
+import { ReceivedBatches, sendersMax } from "../../../src/cluster/replica/writes/received-batches.ts";
+import { SentBatches } from "../../../src/cluster/replica/writes/sent-batches.ts";
+import { labelIn } from "../../../src/state/machine/batch-label.ts";
 import type { WriteResponse } from "../../../src/cluster/replica/writes/write-queue.ts";
 import { Writes } from "../../../src/cluster/replica/writes/writes.ts";
 import { deregister, register, renewOne } from "../../support/commands.ts";
@@ -20,16 +23,26 @@ import { replicaOptions } from "../../support/replica-options.ts";
 import { VirtualProcess, VirtualTime } from "../../support/virtual-time.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
 
+let processes = 0;
+
 /** The writes of n1. A batch that was forwarded is answered by the test. */
 function bench(leader: string | null, settings: Partial<ReplicaSettings> = {}) {
   const time = new VirtualTime();
-  const forwarded: { readonly kinds: string[]; readonly answer: (outcome: PeerOutcome) => void }[] = [];
+  const forwarded: {
+    readonly kinds: string[];
+    readonly payload: Uint8Array;
+    readonly answer: (outcome: PeerOutcome) => void;
+  }[] = [];
+  const withdrawals: ((outcome: PeerOutcome) => void)[] = [];
   const proposed: { readonly kinds: string[]; readonly priority: string | undefined }[] = [];
   const request: PeerNetwork["request"] = (_to, asked, _timeoutMs, answer) => {
-    if (asked.kind === "propose") forwarded.push({ kinds: kindsIn(asked.payload), answer });
+    if (asked.kind === "propose")
+      forwarded.push({ kinds: kindsIn(asked.payload), payload: asked.payload, answer });
+    else withdrawals.push(answer);
   };
   const driver = {
-    core: { leader, term: 2 },
+    core: { leader, term: 2, status: { lastIndex: 7 } },
+    uniqueId: () => `n1-${(processes += 1)}`,
     isLeader: leader === "n1",
     storageFailure: null,
     wake: () => {},
@@ -39,11 +52,14 @@ function bench(leader: string | null, settings: Partial<ReplicaSettings> = {}) {
     },
   };
   const limits = { entryCommandsMax: 4, retryDelayMs: 10, ...settings };
+  const options = replicaOptions(new VirtualProcess(time), { peers: { request } as PeerNetwork }, limits);
+  const received = new ReceivedBatches(options.ports.clock, driver as unknown as RaftDriver, new Proposals());
+  const batches = new SentBatches(options, driver as unknown as RaftDriver, received);
   const writes = new Writes(
-    replicaOptions(new VirtualProcess(time), { peers: { request } as PeerNetwork }, limits),
+    options,
     driver as unknown as RaftDriver,
     { appliedIndex: new AppliedWaiters(1_000), registry: new Machine() } as Applier,
-    new Proposals(),
+    batches,
     { memberWithoutSpace: null } as Health,
     { shortage: null } as Capacity,
     { obstacleTo: () => null } as unknown as Upgrades,
@@ -60,25 +76,45 @@ function bench(leader: string | null, settings: Partial<ReplicaSettings> = {}) {
     writes.send();
     return forwarded.slice(before).map(({ kinds }) => kinds);
   };
-  const pass = (ms: number): void => {
+  const pass = (ms: number, applied = { term: 2, index: 1 }): void => {
     time.runFor(ms);
+    batches.tick(applied, time.nowMs);
     writes.expire(time.nowMs);
   };
-  return { writes, submit, forwarded, forwardedInTurn, proposed, pass };
+  const apply = (payload: Uint8Array): void =>
+    batches.applied({ kind: "command", term: 2, index: 2, clusterTime: 0, payload }, results);
+  return {
+    core: driver.core,
+    received,
+    withdrawals,
+    apply,
+    writes,
+    submit,
+    forwarded,
+    forwardedInTurn,
+    proposed,
+    pass,
+  };
 }
 
 const kindsIn = (payload: Uint8Array): string[] =>
-  decodeCommands(payload).envelopes.map(({ command }) => command.kind);
+  decodeCommands(payload)
+    .envelopes.filter((envelope) => labelIn(envelope) === null)
+    .map(({ command }) => command.kind);
 
 function envelopeOf(command: Command): CommandBatch["envelopes"][number] {
   return { command, member: "n2", at: 0, idempotencyKey: null, by: null };
 }
 
-const deregistered = { ok: true, kind: "deregister", revision: 1 } as const;
+/** For one write and the label. */
+const results = [
+  { ok: true, kind: "deregister", revision: 1 },
+  { ok: true, kind: "renew", ttlsMs: [] },
+] as const;
+const broken: PeerOutcome = { kind: "broken", reason: "connection reset" };
 const reply = (answer: PeerResponse): PeerOutcome => ({ kind: "response", response: answer });
 const overloaded = reply({ kind: "rejected", reason: "overloaded", leader: "n2" });
-const committed = (index: number): PeerOutcome =>
-  reply({ kind: "committed", term: 2, index, results: [deregistered] });
+const committed = (index: number): PeerOutcome => reply({ kind: "committed", term: 2, index, results });
 
 test("beyond forwardsInflightMax unanswered batches, writes wait", () => {
   const { submit, forwardedInTurn } = bench("n2", { forwardsInflightMax: 1 });
@@ -122,11 +158,11 @@ test.each([
   { commands: [renewOne("a"), register("b")], priority: undefined },
 ])("a batch has priority if all its writes have, whichever member took them: $priority", (given) => {
   const { commands, priority } = given;
-  const { writes, submit, proposed } = bench("n1");
+  const { writes, received, submit, proposed } = bench("n1");
   for (const command of commands) submit(command);
   writes.send();
   const payload = encodeCommands({ version: commandVersion, envelopes: commands.map(envelopeOf) });
-  writes.proposeForwarded({ kind: "propose", term: 2, budgetMs: 1_000, payload }, () => {});
+  received.propose({ kind: "propose", term: 2, budgetMs: 1_000, payload }, () => {});
   const proposal = { kinds: commands.map(({ kind }) => kind), priority };
   expect(proposed).toEqual([proposal, proposal]);
 });
@@ -163,7 +199,7 @@ test("a write that may have been applied before is never called not applied", ()
   const { submit, forwarded, forwardedInTurn, pass } = bench("n2");
   const answers = submit(renewOne("a"));
   forwardedInTurn();
-  forwarded[0]!.answer({ kind: "broken", reason: "connection reset" });
+  forwarded[0]!.answer(broken);
   pass(1_000);
   expect(answers).toMatchObject([{ kind: "error", error: { code: "commit_timeout", outcome: "unknown" } }]);
 });
@@ -176,4 +212,70 @@ test("a member that stops answers every write: those that wait were not applied,
   writes.close("this member is stopping");
   expect(sent).toMatchObject([{ kind: "error", error: { code: "commit_timeout", outcome: "unknown" } }]);
   expect(waiting).toMatchObject([{ kind: "error", error: { code: "unavailable", outcome: "not_applied" } }]);
+});
+
+test("equal writes of the same millisecond do not get each other's result, also across a restart", () => {
+  const [before, after] = [bench("n2"), bench("n2", { entryCommandsMax: 1 })];
+  before.submit(deregister("a"));
+  before.forwardedInTurn();
+  const answers = [after.submit(deregister("a")), after.submit(deregister("a"))];
+  after.forwardedInTurn();
+  after.apply(before.forwarded[0]!.payload);
+  expect(answers).toEqual([[], []]);
+  after.apply(after.forwarded[1]!.payload);
+  expect(answers).toEqual([[], [{ kind: "result", result: results[0] }]]);
+});
+
+test("after a broken connection, a renewal goes again at once, and a registration when the log lacks it", () => {
+  const { submit, forwarded, forwardedInTurn, withdrawals, pass } = bench("n2", { forwardsInflightMax: 1 });
+  for (const command of [renewOne("a"), register("b")]) submit(command);
+  forwardedInTurn();
+  forwarded[0]!.answer(broken);
+  expect(forwardedInTurn()).toEqual([["renewOne"]]);
+  pass(200);
+  withdrawals[0]!(reply({ kind: "done", index: 7 }));
+  pass(1, { term: 2, index: 6 });
+  expect(forwardedInTurn()).toEqual([]);
+  pass(1, { term: 2, index: 7 });
+  expect(forwardedInTurn()).toEqual([["register"]]);
+});
+
+test("with a leader that knows no withdrawals, a lost write is not sent again, and ends as unknown", () => {
+  const { submit, forwarded, forwardedInTurn, withdrawals, pass } = bench("n2");
+  const answers = submit(register("a"));
+  forwardedInTurn();
+  forwarded[0]!.answer(broken);
+  for (let turn = 0; turn < 100; turn += 1) {
+    pass(10, { term: 2, index: 100 });
+    withdrawals.shift()?.({ kind: "notSent", reason: "the request cannot be read" });
+    expect(forwardedInTurn()).toEqual([]);
+  }
+  expect(answers).toMatchObject([{ kind: "error", error: { outcome: "unknown" } }]);
+  pass(1_000);
+  expect(withdrawals).toEqual([]);
+});
+
+test("after an election, renewals do not wait for the last term's outcome, and the wait is no overload", () => {
+  const { core, writes, submit, forwardedInTurn, pass } = bench("n2");
+  submit(register("a"), 5_000);
+  forwardedInTurn();
+  pass(1_900);
+  Object.assign(core, { leader: "n3", term: 3 });
+  for (const command of [register("b"), renewOne("c")]) submit(command);
+  expect(forwardedInTurn()).toEqual([["renewOne"]]);
+  pass(5, { term: 3, index: 2 });
+  expect(writes.waitMs).toBe(5);
+  expect(forwardedInTurn()).toEqual([["register", "register"]]);
+});
+
+test("a leader confirms withdrawals only in its own term, and for a bounded number of processes", () => {
+  const { core, received } = bench("n1");
+  const withdraw = (sender: string, term = 2) =>
+    received.withdraw({ kind: "withdraw", term, sender, number: 1 });
+  expect(withdraw("p0", 1)).toMatchObject({ reason: "termChanged" });
+  for (let n = 0; n < sendersMax; n += 1) withdraw(`p${n}`);
+  expect(withdraw("p0")).toEqual({ kind: "done", index: 7 });
+  expect(withdraw("further")).toMatchObject({ reason: "overloaded" });
+  core.term = 3;
+  expect(withdraw("further", 3)).toEqual({ kind: "done", index: 7 });
 });

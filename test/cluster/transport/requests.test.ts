@@ -39,6 +39,7 @@ const requests: readonly PeerRequest[] = [
   { kind: "transfer", to: "n2" },
   { kind: "transfer", to: null },
   { kind: "clusterStatus" },
+  { kind: "withdraw", term: 3, sender: "n1-a-1", number: 2 ** 40 },
   { kind: "awaitWatches", revision: 2 ** 50, budgetMs: 10 },
   { kind: "listeners", query: { by: "subject", value: "nacos/default/G/\u00e4" } },
   { kind: "clients", query: null },

@@ -225,6 +225,39 @@ export const mutants: readonly Mutant[] = [
     replace: `return true;`,
   },
   {
+    name: "a leader proposes a batch that was withdrawn",
+    file: "cluster/replica/writes/received-batches.ts",
+    find: ` || this.#isWithdrawn(batch)`,
+    replace: ``,
+    unitTest: {
+      file: "test/cluster/replica/failover.test.ts",
+      only: "the leader stays",
+      error: /must not be repeated/,
+    },
+  },
+  {
+    name: "a batch is sent again as soon as a new term begins",
+    file: "cluster/replica/writes/sent-batches.ts",
+    find: `applied.term > batch.term`,
+    replace: `this.#driver.core.term > batch.term`,
+    unitTest: {
+      file: "test/cluster/replica/failover.test.ts",
+      only: "the leader is killed",
+      error: /must not be repeated/,
+    },
+  },
+  {
+    name: "a batch gets the results of another one of the same size",
+    file: "cluster/replica/writes/sent-batches.ts",
+    find: ` && Buffer.compare(one, other) === 0`,
+    replace: ``,
+    unitTest: {
+      file: "test/cluster/replica/failover.test.ts",
+      only: "the leader is killed",
+      error: /but the result in the log is/,
+    },
+  },
+  {
     name: "a write is answered before this member has applied it",
     file: "cluster/replica/writes/writes.ts",
     find: `respond(false);`,

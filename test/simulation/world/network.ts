@@ -97,6 +97,8 @@ export class SimNetwork {
   /** Set by the nemesis. */
   extraLoss = 0;
   extraLatencyMs = 0;
+  /** The chance that the connection of a forwarded write breaks, beyond `stragglerChance`. */
+  extraBreaks = 0;
   /** From then on no message is lost or repeated. */
   #isCalm = false;
 
@@ -279,8 +281,9 @@ export class SimNetwork {
       self.process.soon(() => done(outcome));
     };
     self.process.after(timeoutMs, () => end({ kind: "broken", reason: `no answer in ${timeoutMs} ms` }));
-    if (this.#isLost(self.id, to)) return;
-    this.#time.plan(this.#delayMs(self.id, to), () => {
+    const lateMs = this.#maybeBreak(request, end);
+    if (lateMs === Infinity || this.#isLost(self.id, to)) return;
+    this.#time.plan(this.#delayMs(self.id, to) + lateMs, () => {
       const target = this.#reach(self, to);
       if (target === null) {
         if (!this.links.isCut(self.id, to)) end({ kind: "notSent", reason: "connection refused" });
@@ -292,6 +295,15 @@ export class SimNetwork {
       const reply = (answer: PeerResponse): void => this.#reply(target, self, answer, end);
       target.process.run(() => target.handler.handleRequest(self.id, request, reply));
     });
+  }
+
+  /** A request whose connection breaks may still arrive. Returns how much later, or Infinity if it is lost. */
+  #maybeBreak({ kind }: PeerRequest, end: (outcome: PeerOutcome) => void): number {
+    const { stragglerChance, stragglerMs } = this.#options;
+    if (this.#isCalm || (kind !== "propose" && kind !== "withdraw")) return 0;
+    if (!this.#stragglers.chance(stragglerChance + this.extraBreaks)) return 0;
+    end({ kind: "broken", reason: "connection reset" });
+    return this.#stragglers.pick([0, this.#stragglers.between(0, stragglerMs), Infinity]);
   }
 
   #reply(target: Endpoint, self: Endpoint, answer: PeerResponse, end: (outcome: PeerOutcome) => void): void {

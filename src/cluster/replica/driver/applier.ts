@@ -17,6 +17,7 @@ import type { Machine } from "../../../state/machine/machine.ts";
 import type { StateHashes } from "../leadership/state-hashes.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { Proposals } from "../writes/proposals.ts";
+import type { SentBatches } from "../writes/sent-batches.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 
 /** After an installation, listeners get at most this many events. The registry has the others. */
@@ -36,6 +37,7 @@ export class Applier {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   readonly #proposals: Proposals;
+  readonly #sentBatches: SentBatches;
   readonly #stateHashes: StateHashes;
   readonly #listeners = new Set<EventListener>();
   #registry: Machine;
@@ -48,6 +50,7 @@ export class Applier {
     options: ReplicaOptions,
     driver: RaftDriver,
     proposals: Proposals,
+    sentBatches: SentBatches,
     stateHashes: StateHashes,
     registry: Machine,
     base: LogBase,
@@ -55,6 +58,7 @@ export class Applier {
     this.#options = options;
     this.#driver = driver;
     this.#proposals = proposals;
+    this.#sentBatches = sentBatches;
     this.#stateHashes = stateHashes;
     this.#registry = registry;
     this.#base = base;
@@ -96,6 +100,7 @@ export class Applier {
       this.#stateHashes.applied(entry, this.#base.clusterTime, this.#registry);
       this.#base = advance(this.#base, entry);
       this.#proposals.applied({ term: entry.term, index: entry.index }, results);
+      this.#sentBatches.applied(entry, results);
     }
     this.#appliedAtMs = this.#driver.nowMs;
     const { index } = this.#base.last;
@@ -114,6 +119,7 @@ export class Applier {
     this.#appliedAtMs = this.#options.ports.clock.monotonicMs();
     this.#stateHashes.loaded(base.last.index, registry);
     this.#proposals.jumpedTo(base.last.index);
+    this.#sentBatches.jumpedTo(base.last);
     this.#notifyWaiters();
     const hasTooMany = registry.revision - before > eventsAtOnceMax;
     this.#publish(hasTooMany ? [] : (registry.eventsSince(before) ?? []));

@@ -96,19 +96,20 @@ export class WriteQueue {
     if (!hasPriority(envelope.command)) this.#openOrdinary -= 1;
   }
 
-  /** Puts writes that were sent without effect back to the front. */
+  /** Puts writes that were sent without effect back to their places. Batches return in any order. */
   putBack(writes: readonly PendingWrite[]): void {
     const { priority, ordinary } = byPriority(writes);
-    this.#priority = [...priority, ...this.#priority];
-    this.#ordinary = [...ordinary, ...this.#ordinary];
+    this.#priority = [...priority, ...this.#priority].sort(byAge);
+    this.#ordinary = [...ordinary, ...this.#ordinary].sort(byAge);
   }
 
   /** The next writes that fit into one log entry; empty when none may go now. */
-  takeBatch(): PendingWrite[] {
+  takeBatch(which: "all" | "priority" = "all"): PendingWrite[] {
     const { entryCommandsMax, entryBytesMax, ordinaryInFlightMax } = this.#limits;
     const batch: PendingWrite[] = [];
     const left = { commands: entryCommandsMax, bytes: entryBytesMax, entryCommandsMax };
     this.#priority = fill(batch, left, this.#priority, Infinity);
+    if (which === "priority") return batch;
     const ordinaryInFlight = this.#openOrdinary - this.#ordinary.length;
     this.#ordinary = fill(batch, left, this.#ordinary, ordinaryInFlightMax - ordinaryInFlight);
     return batch;
@@ -130,6 +131,10 @@ export class WriteQueue {
     this.#ordinary = [];
     return writes;
   }
+}
+
+function byAge(one: PendingWrite, other: PendingWrite): number {
+  return one.startedMs - other.startedMs;
 }
 
 /** Each part in the order of the whole. */

@@ -1,17 +1,15 @@
 /**
- * Writes, from submission to response: proposed here when this member leads, forwarded to the leader as one
- * batch when another member does, and kept waiting while there is no leader.
+ * Writes, from submission to response. They wait in a queue, and go to the leader in batches.
  *
- * A batch that was certainly not applied goes back into the queue and finds the next leader while its writes
- * have time left. When it is unknown whether a batch was applied, only those of its writes are tried again
- * that may safely happen twice.
+ * The writes of a batch that was certainly not applied go back into the queue, and find the next leader while they have
+ * time left.
  */
 
-import { decodeCommands, encodeCommands, measureEnvelope } from "../../../state/machine/command-codec.ts";
+import { measureEnvelope } from "../../../state/machine/command-codec.ts";
 import { Bag } from "../../../base/lib/bag.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
-import type { NodeId, Term } from "../../raft/types.ts";
-import type { Command, CommandBatch, CommandResult } from "../../../state/machine/commands.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Command, CommandResult } from "../../../state/machine/commands.ts";
 import type { Upgrades } from "../members/upgrades.ts";
 import type { Applier } from "../driver/applier.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
@@ -19,7 +17,6 @@ import type { Capacity } from "../leadership/capacity.ts";
 import type { Health } from "../leadership/health.ts";
 import type { WriteOptions } from "../registry-member.ts";
 import type { WriteOutcome } from "../observer.ts";
-import type { PeerOutcome, PeerResponse, PeerRequest } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import {
   addsAnything,
@@ -30,7 +27,7 @@ import {
   originFor,
   withShortOutputs,
 } from "../../../state/machine/command-facts.ts";
-import type { ProposalOutcome, Proposals } from "./proposals.ts";
+import type { BatchOutcome, SentBatches } from "./sent-batches.ts";
 import { byPriority, WriteQueue, type PendingWrite, type WriteResponse } from "./write-queue.ts";
 import { rollcall } from "../../../base/lib/own-command.ts";
 
@@ -39,12 +36,6 @@ import { rollcall } from "../../../base/lib/own-command.ts";
  * up all later ones.
  */
 const commandBytesMax = 6 * 1024 * 1024;
-
-/**
- * Beyond `forwardsInflightMax`, a batch goes this often. Otherwise a renewal on slow disks would wait for an earlier commit
- * and then for its own. `inflightMax` is below the transport's limit of requests.
- */
-const lateForwards = { everyMs: 150, inflightMax: 56 };
 
 export interface SubmitOptions extends WriteOptions {
   /** False for the member's own writes, such as a batch of renewals. See PendingWrite. */
@@ -55,15 +46,15 @@ export class Writes {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   readonly #applier: Applier;
-  readonly #proposals: Proposals;
+  readonly #batches: SentBatches;
   readonly #health: Health;
   readonly #capacity: Capacity;
   readonly #upgrades: Upgrades;
   readonly #queue: WriteQueue;
   /** Writes that were proposed or forwarded, and have no response yet. */
   readonly #sent = new Bag<PendingWrite>();
-  #forwardsInflight = 0;
-  #forwardedAtMs = 0;
+  /** The last time at which ordinary writes had to wait for an election. */
+  #electionAtMs = -Infinity;
   /** After a refusal nothing is sent until then, so that retries do not flood the leader. */
   #pausedUntilMs = 0;
   /**
@@ -76,7 +67,7 @@ export class Writes {
     options: ReplicaOptions,
     driver: RaftDriver,
     applier: Applier,
-    proposals: Proposals,
+    batches: SentBatches,
     health: Health,
     capacity: Capacity,
     upgrades: Upgrades,
@@ -84,7 +75,7 @@ export class Writes {
     this.#options = options;
     this.#driver = driver;
     this.#applier = applier;
-    this.#proposals = proposals;
+    this.#batches = batches;
     this.#health = health;
     this.#capacity = capacity;
     this.#upgrades = upgrades;
@@ -96,14 +87,11 @@ export class Writes {
     return this.#queue.openWrites;
   }
 
-  /**
-   * How long the ordinary write that goes next has waited, milliseconds. 0 without a leader: writes then wait
-   * for an election, and not for other writes.
-   */
+  /** How long the next ordinary write has waited for other writes, milliseconds. An election does not count. */
   get waitMs(): number {
     const sinceMs = this.#queue.oldestOrdinaryMs;
     if (sinceMs === null || this.#driver.core.leader === null) return 0;
-    return this.#options.ports.clock.monotonicMs() - sinceMs;
+    return this.#options.ports.clock.monotonicMs() - Math.max(sinceMs, this.#electionAtMs);
   }
 
   // ------------------------------------------------------------------ submission
@@ -159,109 +147,40 @@ export class Writes {
 
   /** Sends as many waiting writes as possible. Once a turn. */
   send(): void {
-    const { leader, term } = this.#driver.core;
+    const { leader } = this.#driver.core;
     const nowMs = this.#options.ports.clock.monotonicMs();
+    // A client may have given up on a write that the last leader has lost. Its next write must not be overwritten by that one.
+    const isElectionOver = leader !== null && !this.#batches.hasEarlierTerm;
+    if (!isElectionOver) this.#electionAtMs = nowMs;
     if (leader === null || nowMs < this.#pausedUntilMs) return;
     this.#endExpiredInQueue(nowMs);
-    const isForwarding = leader !== this.#options.self.id;
-    for (;;) {
-      if (isForwarding && !this.#mayForward(nowMs)) return;
-      const writes = this.#queue.takeBatch();
+    while (this.#queue.length > 0 && this.#batches.maySend(nowMs)) {
+      const writes = this.#queue.takeBatch(isElectionOver ? "all" : "priority");
       if (writes.length === 0) return;
-      for (const batch of this.#isLeaderOverloaded ? apart(writes) : [writes]) {
-        for (const write of batch) this.#sent.add(write);
-        if (isForwarding) this.#forward(batch, leader, term);
-        else this.#propose(batch);
-      }
+      for (const batch of this.#isLeaderOverloaded ? apart(writes) : [writes])
+        this.#sendBatch(batch, leader, nowMs);
     }
   }
 
-  #mayForward(nowMs: number): boolean {
-    const isLate = nowMs - this.#forwardedAtMs >= lateForwards.everyMs;
-    return (
-      this.#forwardsInflight <
-      (isLate ? lateForwards.inflightMax : this.#options.settings.forwardsInflightMax)
-    );
-  }
-
-  #propose(writes: readonly PendingWrite[]): void {
-    const batch = this.#batchOf(writes);
-    const ctx = this.#proposals.open({
-      deadlineMs: latestDeadline(writes),
-      batch,
-      decided: (outcome) => this.#proposalDecided(writes, outcome),
-    });
-    const payload = encodeCommands(batch);
-    this.#driver.step({ kind: "propose", ctx, payload, ifTerm: null, ...priorityOf(batch) });
-  }
-
-  #forward(writes: readonly PendingWrite[], leader: NodeId, term: Term): void {
-    const { clock, peers } = this.#options.ports;
-    // Each write ends at its own deadline. The batch gets the latest of these deadlines.
-    const budgetMs = latestDeadline(writes) - clock.monotonicMs();
-    const payload = encodeCommands(this.#batchOf(writes));
-    this.#forwardsInflight += 1;
-    this.#forwardedAtMs = clock.monotonicMs();
-    peers.request(leader, { kind: "propose", term, budgetMs, payload }, budgetMs, (outcome) => {
-      this.#forwardsInflight -= 1;
-      this.#forwardEnded(writes, leader, outcome);
-      this.#driver.wake();
-    });
-  }
-
-  #batchOf(writes: readonly PendingWrite[]): CommandBatch {
+  #sendBatch(writes: readonly PendingWrite[], leader: NodeId, nowMs: number): void {
+    for (const write of writes) this.#sent.add(write);
+    let waiting = writes;
+    // These need not wait for the log, in which this member may be far behind.
+    const unanswered = (): void => {
+      waiting = this.#repeatSafeOnes(waiting);
+    };
+    const decided = (outcome: BatchOutcome): void => {
+      if (outcome.kind === "committed") this.#committed(writes, outcome.results, outcome.index);
+      else if (outcome.kind === "notApplied") this.#notApplied(waiting, outcome.reason);
+      else this.#unknown(waiting, outcome.reason);
+      if (this.#queue.length > 0) this.#driver.wake();
+    };
     const { commandVersion: version } = this.#applier.registry;
-    return { version, envelopes: writes.map((write) => write.envelope) };
-  }
-
-  /** Proposes a batch that another member has forwarded to this one. Only from within a turn. */
-  proposeForwarded(
-    { term, budgetMs, payload }: Extract<PeerRequest, { kind: "propose" }>,
-    respond: (response: PeerResponse) => void,
-  ): void {
-    const { core, isLeader } = this.#driver;
-    const { leader } = core;
-    const reject = (reason: "notLeader" | "termChanged" | "expired" | "malformed"): void =>
-      respond({ kind: "rejected", reason, leader });
-    if (!isLeader) return reject("notLeader");
-    if (core.term !== term) return reject("termChanged");
-    if (budgetMs <= 0) return reject("expired");
-    const batch = this.#decode(payload);
-    if (batch === null) return reject("malformed");
-    const ctx = this.#proposals.open({
-      deadlineMs: this.#options.ports.clock.monotonicMs() + budgetMs,
-      batch,
-      decided: (outcome) => respond(responseTo(outcome, leader)),
-    });
-    this.#driver.step({ kind: "propose", ctx, payload, ifTerm: term, ...priorityOf(batch) });
-  }
-
-  #decode(payload: Uint8Array): CommandBatch | null {
-    try {
-      return decodeCommands(payload);
-    } catch {
-      return null;
-    }
+    const batch = { version, envelopes: writes.map((write) => write.envelope) };
+    this.#batches.send(leader, batch, { deadlineMs: latestDeadline(writes), unanswered, decided }, nowMs);
   }
 
   // ------------------------------------------------------------------ what became of a batch
-
-  #proposalDecided(writes: readonly PendingWrite[], outcome: ProposalOutcome): void {
-    if (outcome.kind === "committed") this.#committed(writes, outcome.results, outcome.entry.index);
-    else if (outcome.kind === "rejected") this.#notApplied(writes, outcome.reason);
-    else this.#unknown(writes, "its leader lost touch with the majority before it was committed");
-  }
-
-  #forwardEnded(writes: readonly PendingWrite[], leader: NodeId, outcome: PeerOutcome): void {
-    if (outcome.kind === "notSent") return this.#notApplied(writes, outcome.reason);
-    if (outcome.kind === "broken")
-      return this.#unknown(writes, `the connection to the leader ${leader} broke: ${outcome.reason}`);
-    const { response } = outcome;
-    const isWhole = response.kind === "committed" && response.results.length === writes.length;
-    if (isWhole) return this.#committed(writes, response.results, response.index);
-    if (response.kind === "rejected") return this.#notApplied(writes, response.reason);
-    this.#unknown(writes, `the leader ${leader} could not tell whether it was committed`);
-  }
 
   #committed(writes: readonly PendingWrite[], results: readonly CommandResult[], index: number): void {
     if (this.#isLeaderOverloaded)
@@ -299,12 +218,16 @@ export class Writes {
   }
 
   #unknown(writes: readonly PendingWrite[], why: string): void {
-    const open = writes.filter((write) => this.#sent.delete(write));
-    const repeatable = open.filter(isRepeatable);
-    for (const write of repeatable) write.mayBeApplied = true;
-    this.#queue.putBack(repeatable);
-    for (const write of open)
-      if (!isRepeatable(write)) this.#respond(write, { kind: "error", error: unknownOutcome(write, why) });
+    for (const write of this.#repeatSafeOnes(writes))
+      this.#respondToSent(write, { kind: "error", error: unknownOutcome(write, why) });
+  }
+
+  /** Puts the writes that may safely happen twice back into the queue. Returns the others. */
+  #repeatSafeOnes(writes: readonly PendingWrite[]): readonly PendingWrite[] {
+    const repeated = writes.filter((write) => isRepeatable(write) && this.#sent.delete(write));
+    for (const write of repeated) write.mayBeApplied = true;
+    this.#queue.putBack(repeated);
+    return writes.filter((write) => !isRepeatable(write));
   }
 
   // ------------------------------------------------------------------ responses
@@ -375,19 +298,6 @@ function apart(writes: readonly PendingWrite[]): readonly (readonly PendingWrite
 
 function latestDeadline(writes: readonly PendingWrite[]): number {
   return Math.max(...writes.map((write) => write.deadlineMs));
-}
-
-function priorityOf({ envelopes }: CommandBatch): { readonly priority?: "high" } {
-  return envelopes.every(({ command }) => hasPriority(command)) ? { priority: "high" } : {};
-}
-
-function responseTo(outcome: ProposalOutcome, leader: NodeId | null): PeerResponse {
-  if (outcome.kind === "committed") {
-    const { entry, results } = outcome;
-    return { kind: "committed", term: entry.term, index: entry.index, results };
-  }
-  if (outcome.kind === "rejected") return { kind: "rejected", reason: outcome.reason, leader };
-  return { kind: "unknown" };
 }
 
 function outcomeOf(response: WriteResponse): WriteOutcome {

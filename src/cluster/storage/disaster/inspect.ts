@@ -7,6 +7,7 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { counted } from "../../../base/lib/in-words.ts";
+import { labelIn } from "../../../state/machine/batch-label.ts";
 import { decodeEntry } from "../../../state/machine/command-codec.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Command } from "../../../state/machine/commands.ts";
@@ -193,7 +194,8 @@ function summaryOf(entry: Entry): string {
 function commandsInWords(payload: Uint8Array): string {
   try {
     return decodeEntry(payload)
-      .envelopes.map(({ command }) => commandInWords(command))
+      .envelopes.filter((envelope) => labelIn(envelope) === null)
+      .map(({ command }) => commandInWords(command))
       .join(", ");
   } catch (error) {
     return `of ${payload.length} bytes that cannot be decoded: ${String(error)}`;

@@ -64,6 +64,8 @@ function requestFields(request: PeerRequest): readonly unknown[] {
   switch (request.kind) {
     case "propose":
       return [request.term, request.budgetMs, request.payload];
+    case "withdraw":
+      return [request.term, request.sender, request.number];
     case "changeMembership":
       return [request.budgetMs, changeFields(request.change)];
     case "transfer":
@@ -86,6 +88,8 @@ export function readRequest(fields: FieldReader): PeerRequest {
   switch (kind) {
     case "propose":
       return { kind, term: fields.integer(0), budgetMs: fields.number(0), payload: fields.bytes() };
+    case "withdraw":
+      return { kind, term: fields.integer(0), sender: fields.text(), number: fields.integer(1) };
     case "changeMembership":
       return { kind, budgetMs: fields.number(0), change: fields.nested("membership change", readChange) };
     case "transfer":
