@@ -1,0 +1,79 @@
+/** Writes that cannot be repeated safely, at the followers' ports, while the leader dies. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { TestCluster } from "../support/cluster.ts";
+import { freePorts } from "../support/free-ports.ts";
+import type { MemberProcess } from "../support/member-process.ts";
+import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+
+interface Ports {
+  readonly etcd: number;
+  readonly consul: number;
+  readonly zookeeper: number;
+}
+
+/** Each write must find the state that the writes before it have left. Its number counts from 0. */
+type Writer = (number: number) => Promise<void>;
+
+async function send(port: number, method: string, path: string, body: unknown): Promise<unknown> {
+  const response = await fetch(`http://127.0.0.1:${port}${path}`, { method, body: JSON.stringify(body) });
+  const text = await response.text();
+  return response.ok ? JSON.parse(text) : text;
+}
+
+async function writersAt(id: string, { etcd, consul, zookeeper }: Ports): Promise<readonly Writer[]> {
+  const session = await new ZooKeeperClient(zookeeper).start(30_000);
+  onTestFinished(() => session.disconnect());
+  await session.create(`/${id}`);
+  const key = btoa(id);
+  return [
+    async (version) => {
+      const transaction = {
+        compare: [{ key, target: "VERSION", version }],
+        success: [{ request_put: { key } }],
+      };
+      expect(await send(etcd, "POST", "/v3/kv/txn", transaction)).toMatchObject({ succeeded: true });
+    },
+    async (number) => expect(await send(consul, "PUT", `/v1/kv/${id}/${number}?cas=0`, 1)).toBe(true),
+    async (number) => {
+      const numbers = [0, 1, 2].map((place) => 3 * number + place);
+      const paths = await Promise.all(numbers.map(() => session.create(`/${id}/n-`, "", flags.sequential)));
+      expect(paths.map((path) => Number(path.slice(-10)))).toEqual(numbers);
+    },
+  ];
+}
+
+test.for([
+  { dies: "is killed", die: (leader: MemberProcess) => void leader.kill() },
+  { dies: "falls silent", die: (leader: MemberProcess) => leader.pause() },
+])(
+  "transactions, compare-and-sets and sequential znodes take effect once when the leader $dies",
+  async ({ die }) => {
+    const cluster = await TestCluster.prepare();
+    const ports = new Map<string, Ports>();
+    for (const member of cluster.members) {
+      const [etcd = 0, consul = 0, zookeeper = 0] = await freePorts(3);
+      const own = { etcd, consul, zookeeper };
+      ports.set(member.id, own);
+      member.start(
+        Object.fromEntries(
+          Object.entries(own).map(([name, port]) => [`${name}-listen`, `127.0.0.1:${port}`]),
+        ),
+      );
+    }
+    const leader = cluster.member(await cluster.ready());
+    const writers = await Promise.all(
+      cluster.others(leader.id).map(({ id }) => writersAt(id, ports.get(id)!)),
+    );
+    let written = 0;
+    await Promise.all(
+      writers.flat().map(async (write) => {
+        for (let number = 0; number < 40; number += 1) {
+          await write(number);
+          written += 1;
+          if (written === 30) die(leader);
+        }
+      }),
+    );
+  },
+);
