@@ -69,7 +69,7 @@ test.for([
     await Promise.all(
       writers.flat().map(async (write) => {
         for (let number = 0; number < 40; number += 1) {
-          await write(number);
+          await expect(write(number)).resolves.toBeUndefined();
           written += 1;
           if (written === 30) die(leader);
         }

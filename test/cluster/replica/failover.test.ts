@@ -139,7 +139,7 @@ describe("connections break", () => {
     const term = replica!.term();
     cluster.world.network.extraBreaks = 0.2;
     cluster.writeFor(1_000);
-    expect(replica!.term()).toBe(term);
+    if (replica!.term() !== term) throw new Error("the leader has not stayed");
   });
 
   holds("the leader is killed meanwhile", 3, (cluster) => {

@@ -79,6 +79,9 @@ const chunkRetryMs = 20;
 const chunkTimeoutMs = 500;
 const chunkTriesMax = 5;
 
+/** TCP loses a request only together with its connection. The transport notices that after this time. */
+const silenceMs = 3_000;
+
 export class SimNetwork {
   readonly links = new Links();
   readonly #time: VirtualTime;
@@ -282,13 +285,13 @@ export class SimNetwork {
     };
     self.process.after(timeoutMs, () => end({ kind: "broken", reason: `no answer in ${timeoutMs} ms` }));
     const lateMs = this.#maybeBreak(request, end);
-    if (lateMs === Infinity || this.#isLost(self.id, to)) return;
+    const lose = (): void =>
+      void self.process.after(silenceMs, () => end({ kind: "broken", reason: "silence" }));
+    if (lateMs === Infinity || this.#isLost(self.id, to)) return lose();
     this.#time.plan(this.#delayMs(self.id, to) + lateMs, () => {
       const target = this.#reach(self, to);
-      if (target === null) {
-        if (!this.links.isCut(self.id, to)) end({ kind: "notSent", reason: "connection refused" });
-        return;
-      }
+      if (this.links.isCut(self.id, to)) return lose();
+      if (target === null) return end({ kind: "notSent", reason: "connection refused" });
       open = { to: target, breakOff: () => end({ kind: "broken", reason: "connection reset" }) };
       if (!isOver) this.#openRequests.add(open);
       this.#hooks.arrived(`ask ${request.kind}`, self.id, to, null, 0);
