@@ -10,7 +10,7 @@ import type { Register } from "../state/registry/commands.ts";
 import type { Consumed } from "./clients.ts";
 import { clusterOperations } from "./cluster-operations.ts";
 import { inVersionInForce, registrationInForce } from "./legacy/any-version.ts";
-import { clientGone, signalOf, type IncomingRequest } from "./request.ts";
+import { clientGone, isClientGone, signalOf, type IncomingRequest } from "./request.ts";
 import { needsOf, type Need } from "./command-rights.ts";
 import {
   renewalError,
@@ -249,7 +249,8 @@ export class AdmittedCaller implements Caller {
     // A renewal that followed its deregistration would fail, and its client would register again.
     this.core.shared(RenewalRounds).hurry(this.request.address);
     if (this.#host.pause.isRecent) await this.#mustStillWait();
-    const options = { timeoutMs, idempotencyKey, by: this.name, origin: originOf(this) };
+    const isAbandoned = (): boolean => isClientGone(this.request);
+    const options = { timeoutMs, idempotencyKey, by: this.name, origin: originOf(this), isAbandoned };
     const { member } = this.#host.running();
     const result = await member.submit(inVersionInForce(member.registry, limited), options);
     const hasParts = result.ok && (result.kind === "batch" || result.kind === "nodeWrites");
@@ -300,7 +301,7 @@ export class AdmittedCaller implements Caller {
     );
     return this.inRound(deadlines, timeoutMs, async () => {
       if (this.#host.pause.isRecent) await this.#mustStillWait();
-      return member.renew(renewals, timeoutMs);
+      return member.renew(renewals, timeoutMs, () => isClientGone(this.request));
     });
   }
 
@@ -346,7 +347,7 @@ export class AdmittedCaller implements Caller {
   async #mustStillWait(): Promise<void> {
     await nextTurn();
     await nextTurn();
-    if (this.request.isGone?.() ?? this.request.output.destroyed) throw clientGone();
+    if (isClientGone(this.request)) throw clientGone();
   }
 
   // ------------------------------------------------------------------ streams and waits

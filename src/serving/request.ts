@@ -103,3 +103,7 @@ export function signalOf(output: Output): AbortSignal {
   signals.set(output, controller.signal);
   return controller.signal;
 }
+
+export function isClientGone(request: IncomingRequest): boolean {
+  return request.isGone?.() ?? request.output.destroyed;
+}

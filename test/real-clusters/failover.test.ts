@@ -1,7 +1,8 @@
 /** Writes that cannot be repeated safely, at the followers' ports, while the leader dies. */
 
+import { request } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
+import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import type { MemberProcess } from "../support/member-process.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
@@ -34,7 +35,9 @@ async function writersAt(id: string, { etcd, consul, zookeeper }: Ports): Promis
       };
       expect(await send(etcd, "POST", "/v3/kv/txn", transaction)).toMatchObject({ succeeded: true });
     },
-    async (number) => expect(await send(consul, "PUT", `/v1/kv/${id}/${number}?cas=0`, 1)).toBe(true),
+    async (number) => {
+      expect(await send(consul, "PUT", `/v1/kv/${id}/${number}?cas=0`, 1)).toBe(true);
+    },
     async (number) => {
       const numbers = [0, 1, 2].map((place) => 3 * number + place);
       const paths = await Promise.all(numbers.map(() => session.create(`/${id}/n-`, "", flags.sequential)));
@@ -77,3 +80,32 @@ test.for([
     );
   },
 );
+
+test("a write that the leader has lost is sent again only if its client still waits", async () => {
+  const cluster = await TestCluster.start({ flags: steadyLeader });
+  const leader = cluster.member(await cluster.leader());
+  const [follower, other] = cluster.others(leader.id) as [MemberProcess, MemberProcess];
+  const path = (id: string): string => `/v1/services/web/instances/${id}?timeoutMs=30000`;
+  const instance = { host: "127.0.0.1", port: 80, ttlMs: 600_000 };
+  await cluster.request(follower, "PUT", path("old"), instance);
+  leader.pause();
+  other.pause();
+  const begin = (method: string, id: string, body: object) =>
+    request(follower.clientUrl + path(id), { method })
+      .on("error", () => {})
+      .end(JSON.stringify(body));
+  const abandoned = [begin("PUT", "abandoned", instance), begin("POST", "old/renew", { status: "down" })];
+  const wanted = cluster.request(follower, "PUT", path("wanted"), instance);
+  await expect
+    .poll(async () => (await cluster.request<string>(follower, "GET", "/metrics")).body)
+    .toMatch(/^rollcall_queue_length\S*"writes"\S* 3$/m);
+  for (const one of abandoned) one.destroy();
+  other.resume();
+  expect((await wanted).status).toBe(201);
+  const listed = await cluster.request(
+    follower,
+    "GET",
+    "/v1/services/web/instances?consistency=linearizable",
+  );
+  expect(listed.body).toMatchObject({ instances: [{ id: "old", status: "up" }, { id: "wanted" }] });
+});

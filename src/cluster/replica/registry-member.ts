@@ -27,6 +27,8 @@ export interface WriteOptions {
   readonly by: string | null;
   /** For the audit trail. */
   readonly origin?: Origin;
+  /** Whether the client has given up. If the write is lost on its way to the log, it is then not sent again. */
+  readonly isAbandoned?: (() => boolean) | undefined;
 }
 
 export interface Renewal {
@@ -117,7 +119,11 @@ export interface RegistryMember {
   /**
    * Renews leases. Resolves with one result for each, in the same order, when all are committed or refused.
    */
-  renew(renewals: readonly Renewal[], timeoutMs: number): Promise<RenewalResult[]>;
+  renew(
+    renewals: readonly Renewal[],
+    timeoutMs: number,
+    isAbandoned?: WriteOptions["isAbandoned"],
+  ): Promise<RenewalResult[]>;
   /**
    * Renews a lease that does not belong to an instance, together with the renewals of instances. `not_found`: it has
    * ended.

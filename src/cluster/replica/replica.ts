@@ -457,9 +457,13 @@ export class Replica implements RegistryMember, PeerHandler {
     });
   }
 
-  renew(renewals: readonly Renewal[], timeoutMs: number): Promise<RenewalResult[]> {
+  renew(
+    renewals: readonly Renewal[],
+    timeoutMs: number,
+    isAbandoned?: () => boolean,
+  ): Promise<RenewalResult[]> {
     const renewOne = (renewal: Renewal): Promise<RenewalResult> =>
-      new Promise((resolve) => this.renewals.renew(renewal, timeoutMs, resolve));
+      new Promise((resolve) => this.renewals.renew(renewal, timeoutMs, resolve, isAbandoned));
     return Promise.all(renewals.map(renewOne));
   }
 

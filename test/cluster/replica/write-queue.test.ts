@@ -37,6 +37,13 @@ test("renewals and deregistrations leave the queue before registrations", () => 
   expect(queue.takeBatch()).toEqual([]);
 });
 
+test("within a batch, a deregistration does not pass an older registration", () => {
+  const queue = new WriteQueue(limits);
+  queue.add(write(register("a")));
+  queue.add({ ...write(deregister("a")), startedMs: 1 });
+  expect(kinds(queue.takeBatch())).toEqual(["register", "deregister"]);
+});
+
 test("a batch ends at entryCommandsMax commands", () => {
   const queue = new WriteQueue(limits);
   for (let n = 0; n < 6; n += 1) queue.add(write(register(`a${n}`)));

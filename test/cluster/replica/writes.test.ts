@@ -255,17 +255,17 @@ test("with a leader that knows no withdrawals, a lost write is not sent again, a
   expect(withdrawals).toEqual([]);
 });
 
-test("after an election, renewals do not wait for the last term's outcome, and the wait is no overload", () => {
+test("after an election, only renewals go before the lost writes, and the wait is no overload", () => {
   const { core, writes, submit, forwardedInTurn, pass } = bench("n2");
   submit(register("a"), 5_000);
   forwardedInTurn();
   pass(1_900);
   Object.assign(core, { leader: "n3", term: 3 });
-  for (const command of [register("b"), renewOne("c")]) submit(command);
+  for (const command of [deregister("a"), renewOne("c")]) submit(command);
   expect(forwardedInTurn()).toEqual([["renewOne"]]);
   pass(5, { term: 3, index: 2 });
   expect(writes.waitMs).toBe(5);
-  expect(forwardedInTurn()).toEqual([["register", "register"]]);
+  expect(forwardedInTurn()).toEqual([["register", "deregister"]]);
 });
 
 test("a leader confirms withdrawals only in its own term, and for a bounded number of processes", () => {

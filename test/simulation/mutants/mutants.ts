@@ -221,7 +221,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a write with an unknown outcome is repeated without an idempotency key",
     file: "cluster/replica/writes/writes.ts",
-    find: `return idempotencyKey !== null || isPlainRenewal;`,
+    find: `return write.envelope.idempotencyKey !== null || isPlainRenewal(write);`,
     replace: `return true;`,
   },
   {

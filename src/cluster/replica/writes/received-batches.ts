@@ -11,7 +11,7 @@ import type { ProposalOutcome, Proposals } from "./proposals.ts";
 
 type Reason = Extract<PeerResponse, { kind: "rejected" }>["reason"];
 
-/** Only a restart makes a new sender. Beyond this many in one term, the withdrawals of further ones are refused. */
+/** Only a restart makes a new sender. The leader accepts withdrawals from this many senders in one term. */
 export const sendersMax = 10_000;
 
 export class ReceivedBatches {

@@ -23,6 +23,7 @@ interface OpenRenewal extends InBag {
   readonly renewal: Renewal | LeaseRenewal;
   readonly startedMs: number;
   readonly deadlineMs: number;
+  readonly isAbandoned: (() => boolean) | undefined;
   readonly respond: (result: RenewalResult) => void;
 }
 
@@ -58,9 +59,14 @@ export class Renewals {
   }
 
   /** Renews one lease. `respond` is called once, when the renewal is committed or its time is over. */
-  renew(renewal: Renewal | LeaseRenewal, timeoutMs: number, respond: (result: RenewalResult) => void): void {
+  renew(
+    renewal: Renewal | LeaseRenewal,
+    timeoutMs: number,
+    respond: (result: RenewalResult) => void,
+    isAbandoned?: () => boolean,
+  ): void {
     const startedMs = this.#options.ports.clock.monotonicMs();
-    const open = { renewal, startedMs, deadlineMs: startedMs + timeoutMs, respond, place: -1 };
+    const open = { renewal, startedMs, deadlineMs: startedMs + timeoutMs, isAbandoned, respond, place: -1 };
     if (this.#open.size >= this.#options.settings.openRenewalsMax)
       return this.#finish(open, failedRenewal(tooManyOpen(this.#open.size)));
     this.#open.add(open);
@@ -115,7 +121,7 @@ export class Renewals {
     const deadlineMs = collected.reduce((latest, { open }) => Math.max(latest, open.deadlineMs), 0);
     const incarnations = collected.map(({ incarnation }) => incarnation);
     const command: Command = { kind: "renew", incarnations, ...this.#loadsOf(collected) };
-    this.#submit(command, deadlineMs, (response) => {
+    this.#submit(command, { deadlineMs, isAbandoned: undefined }, (response) => {
       this.#batchesUnderWay -= 1;
       this.#batchEnded(collected, response);
       if (this.#batchesUnderWay === 0 && this.#collected.length > 0) this.#submitWithin(gatherMs);
@@ -149,7 +155,7 @@ export class Renewals {
 
   #renewByName(open: OpenRenewal): void {
     const command = this.#byName(open.renewal);
-    this.#submit(command, open.deadlineMs, (response) => this.#respond(open, renewalResult(response)));
+    this.#submit(command, open, (response) => this.#respond(open, renewalResult(response)));
   }
 
   #byName(renewal: Renewal | LeaseRenewal): Command {
@@ -159,9 +165,13 @@ export class Renewals {
     return { kind: "renewOne", ...key, incarnation, status, ...load };
   }
 
-  #submit(command: Command, deadlineMs: number, respond: (response: WriteResponse) => void): void {
+  #submit(
+    command: Command,
+    { deadlineMs, isAbandoned }: Pick<OpenRenewal, "deadlineMs" | "isAbandoned">,
+    respond: (response: WriteResponse) => void,
+  ): void {
     const timeoutMs = deadlineMs - this.#options.ports.clock.monotonicMs();
-    const options = { timeoutMs, idempotencyKey: null, by: null, isClientWrite: false };
+    const options = { timeoutMs, idempotencyKey: null, by: null, isClientWrite: false, isAbandoned };
     this.#writes.submit(command, options, respond);
   }
 

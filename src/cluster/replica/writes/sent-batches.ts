@@ -18,9 +18,15 @@ import type { ReceivedBatches } from "./received-batches.ts";
  */
 const lateForwards = { everyMs: 150, inflightMax: 56 };
 
+/** The timeout allows for a new TLS connection, and for several attempts before the deadline of a write. */
+const withdrawals = { timeoutMs: 1_000, pauseMs: 100 };
+
 export type BatchOutcome =
   | { readonly kind: "committed"; readonly index: Index; readonly results: readonly CommandResult[] }
-  | { readonly kind: "notApplied"; readonly reason: string }
+  /** It was not sent, or the leader did not take it. */
+  | { readonly kind: "refused"; readonly reason: string }
+  /** The log shows that it will never be applied. */
+  | { readonly kind: "lost" }
   | { readonly kind: "unknown"; readonly reason: string };
 
 export interface BatchOwner {
@@ -108,7 +114,7 @@ export class SentBatches {
     if (response.kind === "committed" && response.results.length === batch.commandCount)
       return this.#decide(batch, response);
     if (response.kind === "notSent" || response.kind === "rejected")
-      return this.#decide(batch, { kind: "notApplied", reason: response.reason });
+      return this.#decide(batch, { kind: "refused", reason: response.reason });
     batch.isUnanswered = true;
     batch.owner.unanswered();
     this.#driver.wake();
@@ -133,7 +139,7 @@ export class SentBatches {
       const batch = this.#open[place]!;
       // Terms never decrease along the log (paper §5.3).
       const isPassed = applied.term > batch.term || applied.index >= batch.indexMax;
-      if (isPassed) this.#decide(batch, batch.mayBeInSnapshot ? hiddenBySnapshot : lost);
+      if (isPassed) this.#decide(batch, batch.mayBeInSnapshot ? hiddenBySnapshot : { kind: "lost" });
       else if (batch.owner.deadlineMs <= nowMs) this.#open.splice(place, 1);
     }
     if (nowMs >= this.#nextWithdrawalMs) this.#withdrawUnanswered();
@@ -147,11 +153,10 @@ export class SentBatches {
     if (newest?.term !== term) return;
     const { number } = newest;
     const { clock, peers } = this.#options.ports;
-    const { electionTicks, heartbeatTicks, tickMs } = this.#options.settings.raft;
     const request = { kind: "withdraw", term, sender: this.#sender, number } as const;
     this.#nextWithdrawalMs = Infinity;
-    peers.request(leader, request, electionTicks * tickMs, (outcome) => {
-      this.#nextWithdrawalMs = clock.monotonicMs() + heartbeatTicks * tickMs;
+    peers.request(leader, request, withdrawals.timeoutMs, (outcome) => {
+      this.#nextWithdrawalMs = clock.monotonicMs() + withdrawals.pauseMs;
       if (outcome.kind !== "response" || outcome.response.kind !== "done") return;
       for (const batch of this.#open)
         if (batch.term === term && batch.number <= number) batch.indexMax = outcome.response.index;
@@ -164,8 +169,6 @@ export class SentBatches {
     batch.owner.decided(outcome);
   }
 }
-
-const lost: BatchOutcome = { kind: "notApplied", reason: "it is not in the log" };
 
 const hiddenBySnapshot: BatchOutcome = {
   kind: "unknown",

@@ -28,6 +28,7 @@ export interface PendingWrite extends InBag {
    * reads its own writes here.
    */
   readonly isClientWrite: boolean;
+  readonly isAbandoned?: (() => boolean) | undefined;
   /** An earlier attempt may have taken effect, so no response may say that it was not applied. */
   mayBeApplied: boolean;
   /** Called exactly once. */
@@ -40,6 +41,13 @@ export interface WriteQueueLimits {
   readonly entryCommandsMax: number;
   readonly entryBytesMax: number;
   readonly ordinaryInFlightMax: number;
+}
+
+/** In a log entry. */
+interface SpaceLeft {
+  commands: number;
+  bytes: number;
+  readonly entryCommandsMax: number;
 }
 
 /** The share of the queue that ordinary writes may fill. The rest is for priority writes. */
@@ -103,16 +111,27 @@ export class WriteQueue {
     this.#ordinary = [...ordinary, ...this.#ordinary].sort(byAge);
   }
 
-  /** The next writes that fit into one log entry; empty when none may go now. */
-  takeBatch(which: "all" | "priority" = "all"): PendingWrite[] {
-    const { entryCommandsMax, entryBytesMax, ordinaryInFlightMax } = this.#limits;
+  /** The next writes that fit into one log entry, oldest first; empty when none may go now. */
+  takeBatch(): PendingWrite[] {
     const batch: PendingWrite[] = [];
-    const left = { commands: entryCommandsMax, bytes: entryBytesMax, entryCommandsMax };
+    const left = this.#emptyEntry();
     this.#priority = fill(batch, left, this.#priority, Infinity);
-    if (which === "priority") return batch;
     const ordinaryInFlight = this.#openOrdinary - this.#ordinary.length;
-    this.#ordinary = fill(batch, left, this.#ordinary, ordinaryInFlightMax - ordinaryInFlight);
+    this.#ordinary = fill(batch, left, this.#ordinary, this.#limits.ordinaryInFlightMax - ordinaryInFlight);
+    return batch.sort(byAge);
+  }
+
+  /** The same with plain renewals only. */
+  takeRenewals(): PendingWrite[] {
+    const batch: PendingWrite[] = [];
+    fill(batch, this.#emptyEntry(), this.#priority.filter(isPlainRenewal), Infinity);
+    this.#priority = this.#priority.filter((write) => !batch.includes(write));
     return batch;
+  }
+
+  #emptyEntry(): SpaceLeft {
+    const { entryCommandsMax, entryBytesMax } = this.#limits;
+    return { commands: entryCommandsMax, bytes: entryBytesMax, entryCommandsMax };
   }
 
   takeExpired(nowMs: number): readonly PendingWrite[] {
@@ -133,6 +152,11 @@ export class WriteQueue {
   }
 }
 
+/** Such a write only extends leases, so it can be repeated, and can pass other writes. */
+export function isPlainRenewal({ envelope: { command } }: PendingWrite): boolean {
+  return command.kind === "renew" || (command.kind === "renewOne" && command.status === null);
+}
+
 function byAge(one: PendingWrite, other: PendingWrite): number {
   return one.startedMs - other.startedMs;
 }
@@ -151,7 +175,7 @@ export function byPriority(writes: readonly PendingWrite[]): {
 /** Moves up to `writesMax` writes into the batch while they fit; one fits always. Returns the rest. */
 function fill(
   batch: PendingWrite[],
-  left: { commands: number; bytes: number; readonly entryCommandsMax: number },
+  left: SpaceLeft,
   waiting: PendingWrite[],
   writesMax: number,
 ): PendingWrite[] {

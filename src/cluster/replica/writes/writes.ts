@@ -28,7 +28,13 @@ import {
   withShortOutputs,
 } from "../../../state/machine/command-facts.ts";
 import type { BatchOutcome, SentBatches } from "./sent-batches.ts";
-import { byPriority, WriteQueue, type PendingWrite, type WriteResponse } from "./write-queue.ts";
+import {
+  byPriority,
+  isPlainRenewal,
+  WriteQueue,
+  type PendingWrite,
+  type WriteResponse,
+} from "./write-queue.ts";
 import { rollcall } from "../../../base/lib/own-command.ts";
 
 /**
@@ -53,7 +59,7 @@ export class Writes {
   readonly #queue: WriteQueue;
   /** Writes that were proposed or forwarded, and have no response yet. */
   readonly #sent = new Bag<PendingWrite>();
-  /** The last time at which ordinary writes had to wait for an election. */
+  /** The last time at which writes had to wait for an election. */
   #electionAtMs = -Infinity;
   /** After a refusal nothing is sent until then, so that retries do not flood the leader. */
   #pausedUntilMs = 0;
@@ -117,6 +123,7 @@ export class Writes {
       startedMs,
       deadlineMs: startedMs + options.timeoutMs,
       isClientWrite: options.isClientWrite ?? true,
+      isAbandoned: options.isAbandoned,
       mayBeApplied: false,
       place: -1,
       respond,
@@ -149,13 +156,13 @@ export class Writes {
   send(): void {
     const { leader } = this.#driver.core;
     const nowMs = this.#options.ports.clock.monotonicMs();
-    // A client may have given up on a write that the last leader has lost. Its next write must not be overwritten by that one.
+    // Writes that the last leader has lost must go first. Otherwise they would overwrite newer writes.
     const isElectionOver = leader !== null && !this.#batches.hasEarlierTerm;
     if (!isElectionOver) this.#electionAtMs = nowMs;
     if (leader === null || nowMs < this.#pausedUntilMs) return;
     this.#endExpiredInQueue(nowMs);
     while (this.#queue.length > 0 && this.#batches.maySend(nowMs)) {
-      const writes = this.#queue.takeBatch(isElectionOver ? "all" : "priority");
+      const writes = isElectionOver ? this.#queue.takeBatch() : this.#queue.takeRenewals();
       if (writes.length === 0) return;
       for (const batch of this.#isLeaderOverloaded ? apart(writes) : [writes])
         this.#sendBatch(batch, leader, nowMs);
@@ -165,13 +172,14 @@ export class Writes {
   #sendBatch(writes: readonly PendingWrite[], leader: NodeId, nowMs: number): void {
     for (const write of writes) this.#sent.add(write);
     let waiting = writes;
-    // These need not wait for the log, in which this member may be far behind.
+    // Repeatable writes need not wait for the log, in which this member may be far behind.
     const unanswered = (): void => {
       waiting = this.#repeatSafeOnes(waiting);
     };
     const decided = (outcome: BatchOutcome): void => {
       if (outcome.kind === "committed") this.#committed(writes, outcome.results, outcome.index);
-      else if (outcome.kind === "notApplied") this.#notApplied(waiting, outcome.reason);
+      else if (outcome.kind === "refused") this.#refused(waiting, outcome.reason);
+      else if (outcome.kind === "lost") this.#lost(waiting);
       else this.#unknown(waiting, outcome.reason);
       if (this.#queue.length > 0) this.#driver.wake();
     };
@@ -200,7 +208,7 @@ export class Writes {
   }
 
   /** Certainly without effect: the writes wait a moment and are tried again. */
-  #notApplied(writes: readonly PendingWrite[], reason: string): void {
+  #refused(writes: readonly PendingWrite[], reason: string): void {
     const open = writes.filter((write) => this.#sent.delete(write));
     if (reason === "malformed") {
       const why = "the leader could not read it; do all members run the same version?";
@@ -215,6 +223,17 @@ export class Writes {
     const { ports, settings } = this.#options;
     this.#pausedUntilMs = ports.clock.monotonicMs() + settings.retryDelayMs;
     ports.scheduler.after(settings.retryDelayMs, () => this.#driver.wake());
+  }
+
+  /** A client that has given up may have written at another member since, and its old write must not undo that. */
+  #lost(writes: readonly PendingWrite[]): void {
+    const wanted: PendingWrite[] = [];
+    for (const write of writes) {
+      if (!this.#sent.delete(write)) continue;
+      if (write.isAbandoned?.() === true) this.#respondUnapplied(write, abandoned(write));
+      else wanted.push(write);
+    }
+    this.#queue.putBack(wanted);
   }
 
   #unknown(writes: readonly PendingWrite[], why: string): void {
@@ -285,9 +304,7 @@ export class Writes {
 
 /** Whether doing it twice is the same as doing it once. */
 function isRepeatable(write: PendingWrite): boolean {
-  const { command, idempotencyKey } = write.envelope;
-  const isPlainRenewal = command.kind === "renew" || (command.kind === "renewOne" && command.status === null);
-  return idempotencyKey !== null || isPlainRenewal;
+  return write.envelope.idempotencyKey !== null || isPlainRenewal(write);
 }
 
 /** Ordinary writes are sent as well, or they would starve where only one batch may be in flight. */
@@ -314,6 +331,11 @@ function unknownOutcome(write: PendingWrite, why: string): RollcallError {
 
 function closed(why: string): RollcallError {
   return new RollcallError("unavailable", `${why}; ask another member`, { retryAfterMs: 100 });
+}
+
+function abandoned({ envelope }: PendingWrite): RollcallError {
+  const detail = `the ${nameOf(envelope.command)} did not reach the log, and its client no longer waits`;
+  return new RollcallError("unavailable", detail);
 }
 
 function overloaded(openCount: number): RollcallError {

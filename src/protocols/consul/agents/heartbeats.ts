@@ -7,6 +7,7 @@ import type { Caller, Core } from "../../../serving/contract.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { hasLivingAgent } from "../../../state/registry/agents.ts";
 import type { CheckReport } from "../../../state/registry/commands.ts";
+import { isClientGone } from "../../../serving/request.ts";
 import { nodesPlace } from "../../../state/registry/model.ts";
 import type { ConsulCall } from "../call.ts";
 import { aliveOutputs } from "../instances.ts";
@@ -53,7 +54,7 @@ class Rounds {
     if (this.#next?.callers === callers) this.#next = null;
     // A member that was frozen reads old heartbeats, whose agents may have died since.
     const reports = [...callers]
-      .filter(([, { request }]) => !(request.isGone?.() ?? request.output.destroyed))
+      .filter(([, { request }]) => !isClientGone(request))
       .map(([node]) => aliveReport(node));
     if (reports.length > 0)
       await this.#own.write({ kind: "reportChecks", reports, voters: [] }, { timeoutMs });
