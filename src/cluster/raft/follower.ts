@@ -6,11 +6,14 @@
 
 import { isAtLeast } from "./entry.ts";
 import type { RejectReason } from "./io.ts";
-import type { Append, Heartbeat, Message, SnapshotOffer, TimeoutNow } from "./messages.ts";
+import type { Append, Heartbeat, Message, ReadIndexReply, SnapshotOffer, TimeoutNow } from "./messages.ts";
 import type { RaftNode } from "./node.ts";
 import { ForwardedReads } from "./read-index.ts";
 import type { Transitions } from "./role.ts";
 import type { Entry, EntryId, Index, NodeId, SnapshotMeta } from "./types.ts";
+
+/** A few heartbeats with an old commit index are normal, because an Append can overtake them. */
+const heartbeatsBehindMax = 10;
 
 export class Follower {
   readonly role = "follower";
@@ -19,6 +22,8 @@ export class Follower {
   readonly #reads: ForwardedReads;
   /** The snapshot that the driver is fetching, so that a repeated offer does not start it again. */
   #fetching: string | null = null;
+  /** Heartbeats in a row whose commit index was below ours. */
+  #heartbeatsBehind = 0;
 
   constructor(node: RaftNode, transitions: Transitions) {
     this.#node = node;
@@ -50,7 +55,7 @@ export class Follower {
       case "timeoutNow":
         return this.#timeoutNow(message);
       case "readIndexReply":
-        return this.#reads.onReply(message.id, message.index);
+        return this.#readIndexReply(message);
       case "removed":
         return this.#node.heardOfRemoval(message.membershipIndex);
       // Another follower takes us for the leader. This makes it look for the real one.
@@ -230,6 +235,28 @@ export class Follower {
       appliedIndex: log.appliedIndex,
       recovering: recovery.isRecovering,
     });
+    this.#checkLeaderCommit(message);
+  }
+
+  /**
+   * Members with old copies of their disks can use a term a second time. Then no entry seems to conflict, and the only
+   * sign is a leader that has committed less than we have. A heartbeat cannot prove that, because it may be late. A
+   * read index can: it covers everything that was committed before the request (thesis §6.4).
+   */
+  #checkLeaderCommit({ from, leaderCommit }: Heartbeat): void {
+    const { commitIndex } = this.#node.log;
+    const isBehind = leaderCommit < commitIndex && this.#node.knowsCommits;
+    this.#heartbeatsBehind = isBehind ? this.#heartbeatsBehind + 1 : 0;
+    if (this.#heartbeatsBehind < heartbeatsBehindMax) return;
+    this.#heartbeatsBehind = 0;
+    this.#node.send({ ...this.#node.to(from), type: "readIndex", id: commitCheckId(commitIndex) });
+  }
+
+  #readIndexReply({ from, term, id, index }: ReadIndexReply): void {
+    const { commitIndex } = this.#node.log;
+    if (index !== null && index < commitIndex && id === commitCheckId(commitIndex))
+      this.#node.event({ kind: "logConflicts", leader: from, theirs: { term, index: index + 1 } });
+    else this.#reads.onReply(id, index);
   }
 
   /**
@@ -272,6 +299,11 @@ export class Follower {
     if (!isAtLeast(log.last, message.last)) return this.#node.ignore(message, "not caught up");
     this.#transitions.becomeCandidate({ transfer: true });
   }
+}
+
+/** This id may repeat, even after a restart: every request that has it was sent after `commitIndex` was committed. */
+function commitCheckId(commitIndex: Index): string {
+  return `committed-${commitIndex}`;
 }
 
 /**

@@ -205,8 +205,8 @@ export type RaftEvent =
   | { readonly kind: "entriesLost"; readonly acknowledgedIndex: Index; readonly lastIndex: Index }
   | { readonly kind: "recovered"; readonly index: Index }
   /**
-   * The leader's log has `theirs`, where this member has committed another entry. A majority has lost acknowledged
-   * entries, and has gone on without them. This member can never follow it.
+   * The leader's log has `theirs`, or will have it next, where this member has committed another entry. A majority has
+   * lost acknowledged entries, and has gone on without them. This member can never follow it.
    */
   | { readonly kind: "logConflicts"; readonly leader: NodeId; readonly theirs: EntryId };
 
