@@ -63,9 +63,10 @@ test("a member without tokens is a problem, whichever member is asked, and with 
       /1\. n3 takes every request without a token.* at n1, n2\..*\n.*--auth-tokens-file/,
     ),
   };
-  expect(await doctor([n1], cluster.token)).toMatchObject(named);
-  expect(await doctor([n3], null)).toMatchObject(named);
-  expect(await doctor([n1, n2, n3], null)).toMatchObject(named);
+  // On a busy machine, a passing problem may come first in the list.
+  await expect.poll(() => doctor([n1], cluster.token)).toMatchObject(named);
+  await expect.poll(() => doctor([n3], null)).toMatchObject(named);
+  await expect.poll(() => doctor([n1, n2, n3], null)).toMatchObject(named);
 
   await n3.kill();
   n3.start(tokens);

@@ -16,6 +16,7 @@ import type { MemberProcess } from "../support/member-process.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const instance = { host: "127.0.0.1", port: 80, ttlMs: 600_000 };
+const neverCampaigns = { "election-ms": "60000", "disk-stall-ms": "60000" };
 
 const serverOf = (members: readonly MemberProcess[]) => ({
   ROLLCALL_SERVER: members.map(({ clientUrl }) => clientUrl).join(","),
@@ -38,20 +39,28 @@ const toleratedAt = async (cluster: TestCluster, member: MemberProcess) =>
 const put = async (cluster: TestCluster, member: MemberProcess, id: string) =>
   (await cluster.request(member, "PUT", `/v1/services/web/instances/${id}`, instance)).status;
 
-/** Runs the loop of the manual. Its `ssh` restarts a member of this test. Resolves with the members that it restarted, and its outcome. */
-async function rollingRestart(cluster: TestCluster): Promise<readonly string[]> {
+/**
+ * Runs the loop of the manual. Its `ssh` restarts a member of this test. Resolves with the members that it restarted, and
+ * its outcome. If `startsFail`, `ssh` waits until the new process has ended, so the loop need not wait long for it.
+ */
+async function rollingRestart(cluster: TestCluster, { startsFail = false } = {}): Promise<readonly string[]> {
   const page = readFileSync(join(root, "src/manual/upgrades.md"), "utf8");
   const [, loop = ""] = /## Restart the members\n[^]*?```sh elsewhere\n([^]*?)```/.exec(page)!;
   const restarted: string[] = [];
   const machines = createServer((request, response) => {
     const member = cluster.member(request.url!.slice(1));
     restarted.push(member.id);
-    void member.kill("SIGTERM").then(() => response.end(member.start()));
+    void member.kill("SIGTERM").then(async () => {
+      member.start();
+      if (startsFail) await member.ended();
+      response.end();
+    });
   }).listen(0, "127.0.0.1");
   onTestFinished(() => void machines.close());
   await once(machines, "listening");
   const script = [
-    `rollcall() { "${root}scripts/rollcall" "$@" --for 20s; }`,
+    `limit() { [ "$2" = ready ] && ${startsFail} && echo 3s || echo 60s; }`,
+    `rollcall() { "${root}scripts/rollcall" "$@" --for "$(limit "$@")"; }`,
     `ssh() { "${process.execPath}" -e "fetch('http://127.0.0.1:${(machines.address() as AddressInfo).port}/$1')"; }`,
     ...cluster.members.map(({ id, clientUrl }) => `url_${id}=${clientUrl}`),
     loop.replace("https://$member:7401", '"$(eval echo \\$url_$member)"'),
@@ -62,7 +71,7 @@ async function rollingRestart(cluster: TestCluster): Promise<readonly string[]> 
 }
 
 test("the manual's rolling restart restarts all members, and with a broken options file it ends with one down", async () => {
-  const cluster = await TestCluster.prepare();
+  const cluster = await TestCluster.prepare({ flags: steadyLeader });
   const config = join(cluster.folder, "rollcall.json");
   writeFileSync(config, "{}");
   for (const member of cluster.members) member.start({ config });
@@ -73,10 +82,13 @@ test("the manual's rolling restart restarts all members, and with a broken optio
   writeFileSync(config, '{"electionMS": 500}');
   for (const { pid } of cluster.members) process.kill(pid, "SIGHUP");
   await expect.poll(() => codesAt(cluster.members)).toEqual(["start_fails"]);
-  expect(await rollingRestart(cluster)).toEqual(["n1", "failed"]);
+  expect(await rollingRestart(cluster, { startsFail: true })).toEqual(["n1", "failed"]);
   expect(cluster.members.map(({ isRunning }) => isRunning)).toEqual([false, true, true]);
   // A hurried operator runs the loop for the rest.
-  expect(await rollcall(["check", "can-stop", "n2"], serverOf(cluster.members))).toMatchObject({
+  const checkNext = () => rollcall(["check", "can-stop", "n2"], serverOf(cluster.members));
+  expect((await checkNext()).status).toBe(1);
+  // If n1 has led, the reason needs a new leader.
+  await expect.poll(checkNext).toMatchObject({
     status: 1,
     stderr: expect.stringContaining("Writes may stop without n2: n1 does not respond"),
   });
@@ -139,18 +151,26 @@ test.for(["", "wal/0000000001.wal"])(
 
 /** n1 has founded the cluster alone, and the others have joined with a token file. */
 async function grownCluster(): Promise<TestCluster> {
-  const cluster = await TestCluster.start({ size: 1 });
+  const cluster = await TestCluster.start({ size: 1, flags: steadyLeader });
   const n1 = cluster.member("n1");
   const token = join(cluster.folder, "join.token");
   writeFileSync(token, "t".repeat(32));
   for (const id of ["n2", "n3"]) {
-    (await cluster.add(id, { join: n1.clientUrl, "join-token-file": token })).start();
+    (await cluster.add(id, { ...steadyLeader, join: n1.clientUrl, "join-token-file": token })).start();
     await cluster.ready();
     expect((await rollcall(["members", "promote", id], serverOf([n1]))).status).toBe(0);
   }
   rmSync(token);
   expect(await put(cluster, n1, "first")).toBe(201);
+  // The others can do without n1 only once both know the final membership.
+  await cluster.sameState();
   return cluster;
+}
+
+async function asksForReplacement(cluster: TestCluster, member: MemberProcess): Promise<void> {
+  await expect
+    .poll(async () => (await cluster.request<string>(member, "GET", "/readyz").catch(() => null))?.body)
+    .toContain(`members replace ${member.id}`);
 }
 
 test("a founder with an empty folder creates no second cluster while the old one calls it, and is replaced", async () => {
@@ -162,12 +182,11 @@ test("a founder with an empty folder creates no second cluster while the old one
   await cluster.ready();
 
   await n1.kill();
+  await cluster.ready();
   rmSync(n1.settings.dataFolder, { recursive: true });
   // This spelling leads to loopback too, but only the usual ones spare a founder the wait.
   n1.start({ "peer-advertise": `http://[::ffff:127.0.0.1]:${n1.settings.peerPort}` });
-  await expect
-    .poll(async () => (await cluster.request<string>(n1, "GET", "/readyz").catch(() => null))?.body)
-    .toContain("members replace n1");
+  await asksForReplacement(cluster, n1);
   expect((await rollcall(["members", "replace", "n1"], serverOf([n2]))).stdout).toContain("n1 was replaced");
   await cluster.ready();
   expect((await cluster.request(n1, "GET", "/v1/services/web/instances/first")).status).toBe(200);
@@ -195,33 +214,94 @@ test("if a founder has created a second cluster, doctor says so at either, and i
     .map(({ id, settings }) => `${id}=http://127.0.0.1:${settings.peerPort}`)
     .join(",");
   await startEmpty({ members });
+  await asksForReplacement(cluster, n1);
+  await expect.poll(() => put(cluster, n2, "first")).toBe(200);
   expect((await rollcall(["members", "replace", "n1"], serverOf([n2]))).status).toBe(0);
   await expect.poll(() => problemsAt(cluster.members)).toEqual([]);
 });
 
-test("a member whose committed entries the others have lost says so, and keeps its folder", async () => {
-  const cluster = await TestCluster.start();
-  const [n1, n2, n3] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
-  const old = join(cluster.folder, "old");
-  await n2.kill("SIGTERM");
-  await n3.kill("SIGTERM");
-  cpSync(n3.settings.dataFolder, old, { recursive: true });
-  n3.start();
-  await cluster.ready();
-  expect(await put(cluster, n1, "lost")).toBe(201);
-  await n1.kill("SIGTERM");
-  await n3.kill();
-  rmSync(n3.settings.dataFolder, { recursive: true });
-  cpSync(old, n3.settings.dataFolder, { recursive: true });
-  for (const member of [n2, n3]) member.start();
-  await cluster.ready();
+/** Starts members of a stopped cluster. Only `leader` campaigns, so it leads the next term. Resolves with that term. */
+async function startLedBy(
+  cluster: TestCluster,
+  leader: MemberProcess,
+  ...followers: MemberProcess[]
+): Promise<number> {
+  leader.start(steadyLeader);
+  for (const follower of followers) follower.start(neverCampaigns);
+  expect(await cluster.ready()).toBe(leader.id);
+  return (await cluster.request<Cluster>(leader, "GET", "/v1/cluster")).body.term;
+}
 
+async function transferTo(cluster: TestCluster, member: MemberProcess): Promise<void> {
+  await expect
+    .poll(async () => {
+      await cluster.request(member, "POST", "/v1/cluster/leader", { to: member.id });
+      return cluster.ready();
+    })
+    .toBe(member.id);
+}
+
+/**
+ * n1 and n3 have committed writes, up to `lostIndex`. Now n1 is down, and n3 leads n2 from an older copy of its disk, in
+ * the same term again. Followers stop before their leader, because they would elect another one.
+ */
+async function forkedCluster() {
+  const cluster = await TestCluster.start({ flags: steadyLeader });
+  const [n1, n2, n3] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+  await transferTo(cluster, n3);
+  for (const member of [n1, n2, n3]) await member.kill();
+  const old = join(cluster.folder, "old");
+  cpSync(n3.settings.dataFolder, old, { recursive: true });
+
+  const term = await startLedBy(cluster, n3, n1);
+  expect(await put(cluster, n1, "lost")).toBe(201);
+  // It saves its state, and so remembers what is committed.
+  await n1.kill("SIGTERM");
+  const lostIndex = (await cluster.sameState()).appliedIndex;
+  await n3.kill();
+
+  n3.wipe();
+  cpSync(old, n3.settings.dataFolder, { recursive: true });
+  expect(await startLedBy(cluster, n3, n2)).toBe(term);
+  return { cluster, n1, n2, n3, lostIndex };
+}
+
+/** Starts n1, which must exit and keep its folder. After its next start, doctor must say `diagnosis`. */
+async function expectWithdrawal(cluster: TestCluster, logged: string, diagnosis: string): Promise<void> {
+  const n1 = cluster.member("n1");
   n1.start();
+  await expect.poll(() => n1.log).toContain(logged);
   expect((await n1.ended()).code).toBe(1);
-  expect(n1.log).toContain("the leader's log conflicts with committed entries");
   n1.start();
   await expect
-    .poll(async () => JSON.stringify(await problemsAt([n2])))
-    .toContain("have lost acknowledged writes");
-  expect(existsSync(join(n1.settings.dataFolder, "wrong-state.1", "wal"))).toBe(true);
+    .poll(async () => JSON.stringify(await problemsAt([cluster.member("n2")])))
+    .toContain(diagnosis);
+  await expect.poll(() => existsSync(join(n1.settings.dataFolder, "wrong-state.1", "wal"))).toBe(true);
+}
+
+test.for(["the same", "a later"])(
+  "a member whose committed entries the others have lost says so in %s term, and keeps its folder",
+  async (term) => {
+    const { cluster, n2 } = await forkedCluster();
+    if (term === "a later") await transferTo(cluster, n2);
+    await expectWithdrawal(
+      cluster,
+      "the leader's log conflicts with committed entries",
+      "have lost acknowledged writes",
+    );
+  },
+);
+
+test("if other entries have taken the terms and indexes of the lost ones, the state hashes show the fork", async () => {
+  const { cluster, n3, lostIndex } = await forkedCluster();
+  for (let index = 0; index < lostIndex; index++) expect(await put(cluster, n3, `other${index}`)).toBe(201);
+  await expectWithdrawal(cluster, "this member differs from the majority", "state_differs");
+});
+
+test("if the member with the lost entries is elected before any other write, all members get them back", async () => {
+  const { cluster, n1, n2, n3 } = await forkedCluster();
+  for (const member of [n2, n3]) await member.kill();
+  await startLedBy(cluster, n1, n2, n3);
+  await cluster.sameState();
+  expect((await cluster.request(n2, "GET", "/v1/services/web/instances/lost")).status).toBe(200);
 });
