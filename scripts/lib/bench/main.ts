@@ -13,7 +13,7 @@ import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
 import { protocols } from "./protocols/protocols.ts";
 import { reconnect } from "./reconnect/reconnect.ts";
-import { fleet, footprint, release, sameClient } from "./same-client.ts";
+import { failover, fleet, footprint, release, sameClient } from "./same-client.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
 import { turns } from "./turns/turns.ts";
@@ -42,8 +42,12 @@ It is 2 if the benchmark could not be run to its end.
                  --commit COMMIT (the last release)  --rounds N (7)  --seconds N (1)  --requests PROTOCOL/KIND,...
   checks       instances that three members check over HTTP every 10 s: the processor time of each member
                  --count INSTANCES (10000)  --seconds N (30)
-  footprint    failover, restart, memory, idle CPU and the delay of a change of the built package, beside etcd, ZooKeeper
-               and Consul. Needs Go, and those servers
+  failover     steady puts at the followers while the leader is killed or falls silent: how many fail, and how long they
+               wait, beside etcd, ZooKeeper and Consul. Needs Linux, Go, and those servers
+                 --requests SYSTEM,... (rollcall,etcd,zookeeper,consul)  --etcd PATH (etcd)
+                 --rounds N (5, deaths of each kind)  --commit COMMIT (the working copy)
+  footprint    restart, memory, idle CPU and the delay of a change of the built package, beside etcd, ZooKeeper and Consul.
+               Needs Go, and those servers
                  --requests SYSTEM,... (rollcall,etcd,zookeeper,consul)  --etcd PATH (etcd)  --rounds N (5, members killed)
                  --count INSTANCES (10000)  --seconds N (10, of rest before and during each idle measurement)
                  --minutes N (3, of rest before the last one)  --commit COMMIT (the working copy)
@@ -95,6 +99,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<void>>> = {
   checks,
   fleet,
   release,
+  failover,
   footprint,
   "same-client": sameClient,
   compare: (options) => sameClient({ protocol: "native", ...options }),

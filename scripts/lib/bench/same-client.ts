@@ -27,20 +27,29 @@ export function sameClient({ protocol = "etcd", etcd = "etcd", ...options }: Opt
   });
 }
 
-/** One system after the other, so that each has the machine to itself. */
-export function footprint({ etcd = "etcd", commit, ...options }: Options): Promise<void> {
-  const { rounds = "5", seconds = "10", minutes = "3", count = "10000", requests } = options;
+export function failover(options: Options): Promise<void> {
+  return onEachSystem(["failover"], options);
+}
+
+export function footprint(options: Options): Promise<void> {
+  const { seconds = "10", minutes = "3", count = "10000" } = options;
+  const times = [`-rest=${seconds}s`, `-long-rest=${minutes}m`];
+  return onEachSystem(["footprint", ...times, `-instances=${count}`], options);
+}
+
+/** Runs a command of the load on one system after the other, so that each has the machine to itself. */
+function onEachSystem(command: readonly string[], options: Options): Promise<void> {
+  const { etcd = "etcd", rounds = "5", commit, requests } = options;
   const systems = requests?.split(",") ?? ["rollcall", "etcd", "zookeeper", "consul"];
   const titles = systems.map(
     (system) => `${system} ${(system === "rollcall" ? commit : undefined) ?? versionOf(system, etcd)}`,
   );
   const environment = { ETCD: etcd, PACKAGE_BIN: systems.includes("rollcall") ? programOf(commit) : "" };
-  const times = [`-rest=${seconds}s`, `-long-rest=${minutes}m`];
-  const work = [`-kills=${rounds}`, ...times, `-instances=${count}`, `-member=${sources}/member`];
+  const work = [...command, `-rounds=${rounds}`, `-member=${sources}/member`];
   return withLoad((load, base, folder) => {
     for (const [i, system] of systems.entries()) {
       console.log(`\n${titles[i]}, three members`);
-      runLoad(load, ["footprint", ...work, `-base=${base}`, `-folder=${folder}`, system], environment);
+      runLoad(load, [...work, `-base=${base}`, `-folder=${folder}`, system], environment);
     }
   });
 }

@@ -1,4 +1,4 @@
-// What a cluster of three costs at rest, how quickly it delivers a change, and how quickly it recovers from a kill.
+// What a cluster of three costs at rest, how quickly it delivers a change, and how quickly a killed member restarts.
 
 package main
 
@@ -84,33 +84,24 @@ var registries = map[string]registry{
 func footprint(args []string) {
 	var c cluster
 	flags := flag.NewFlagSet("footprint", flag.ExitOnError)
-	kills := flags.Int("kills", 5, "how often the leader is killed")
+	kills := flags.Int("rounds", 5, "how often a member is restarted")
 	rest := flags.Duration("rest", 10*time.Second, "the pause before an idle measurement, and its length")
 	instances := flags.Int("instances", 10_000, "instances of the later measurements")
 	longRest := flags.Duration("long-rest", 3*time.Minute, "the pause before the last idle measurement; 0 for none")
 	c.addFlags(flags)
 	flags.Parse(args)
-	c.name = flags.Arg(0)
-	c.registry = registries[c.name]
-	if len(c.options) > 0 {
-		fmt.Printf("  with %s\n", strings.Join(c.options, " "))
-	}
-	c.startEmpty()
-	for member := range c.members {
-		c.untilWrite(member)
-	}
+	c.startRegistry(flags.Arg(0))
 	c.printIdle("empty, after the start", *rest, *rest)
 	c.printDelay("after the start")
 
-	var failovers, restarts []float64
+	var restarts []float64
 	for range *kills {
 		leader := c.leader()
-		killed := time.Now()
 		c.kill(leader)
-		failovers = append(failovers, c.untilWrite((leader+1)%3, (leader+2)%3).Sub(killed).Seconds()*1000)
+		// The election is not part of the restart.
+		c.untilWrite((leader+1)%3, (leader+2)%3)
 		restarts = append(restarts, c.restartMs(leader))
 	}
-	printTimes("no writes after the leader is killed", failovers)
 	printTimes("restart until it takes a write, empty", restarts)
 
 	c.load(*instances)
@@ -131,6 +122,19 @@ func footprint(args []string) {
 	printTimes("restart, "+loaded, restarts)
 	fmt.Printf("  An instance is %s.\n", c.instance)
 	c.killAll()
+}
+
+// startRegistry returns when each member of a new cluster has taken a write.
+func (c *cluster) startRegistry(name string) {
+	c.name = name
+	c.registry = registries[c.name]
+	if len(c.options) > 0 {
+		fmt.Printf("  with %s\n", strings.Join(c.options, " "))
+	}
+	c.startEmpty()
+	for member := range c.members {
+		c.untilWrite(member)
+	}
 }
 
 // restartMs starts a member that was killed, and lets it settle afterwards.
@@ -273,14 +277,23 @@ func httpWrite(method, path, body string) func(context.Context, string) error {
 
 // ZooKeeper closes all connections during an election, and the client would pause for a second. So each write has its
 // own session.
-func zookeeperWrite(_ context.Context, address string) error {
+func zookeeperWrite(ctx context.Context, address string) error {
 	client, _, err := zk.Connect([]string{address}, 4*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)))
 	if err != nil {
 		return err
 	}
-	_, err = client.Set("/", nil, -1)
-	go client.Close()
-	return err
+	result := make(chan error, 1)
+	go func() {
+		_, err := client.Set("/", nil, -1)
+		result <- err
+		client.Close()
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func zookeeperLeads(address string, _ int) bool {
