@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { flagOf, optionNames, options } from "../../src/base/config/options.ts";
+import { sendersMax } from "../../src/cluster/replica/writes/received-batches.ts";
 import { readLimits } from "../../src/protocols/common/read-budget.ts";
 import { bodyCounts } from "../../src/protocols/consul/definition-fields.ts";
 import { uncountedBytes } from "../../src/protocols/zookeeper/output.ts";
@@ -150,6 +151,11 @@ const local = [
     "The log",
     `${size(replica.retainBytes)}, and half as much again until the next snapshot is durable`,
     "cluster/replica/settings.ts",
+  ],
+  [
+    "Processes that have withdrawn batches in the leader's term",
+    count(sendersMax),
+    "cluster/replica/writes/received-batches.ts",
   ],
   [
     "Waiting writes; renewals; reads",
