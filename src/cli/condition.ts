@@ -93,11 +93,13 @@ async function findCanStop(connection: Connection, named: string | undefined): P
   };
 }
 
-/** Each member has just tried its own connections, and the leader learns of that only with the next report. */
+/** Each member has just checked its own disk and connections, and the leader learns of that only with the next report. */
 function withOwnProbes(cluster: Cluster, views: readonly View[]): Cluster {
   const own = views.flatMap(({ cluster: one }) =>
     one?.clusterId === cluster.clusterId
-      ? (one.weaknesses ?? []).filter(({ member, peer }) => member === one.member && peer !== null)
+      ? (one.weaknesses ?? []).filter(
+          ({ member, peer, cause }) => member === one.member && (peer !== null || cause === "disk"),
+        )
       : [],
   );
   // A member that is slow to respond may be waiting for a probe that fails.

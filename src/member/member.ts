@@ -37,6 +37,7 @@ import { oldHeapLimitBytes, ownMemory, ProcessMemoryGauge } from "../cluster/run
 import { nodeClock, nodeScheduler } from "../cluster/runtime/node-runtime.ts";
 import { every } from "../cluster/runtime/wake-ups.ts";
 import { NodeDiskVolume } from "../cluster/storage/disk/disk-space.ts";
+import type { FolderPresence } from "../cluster/storage/disk/folder-presence.ts";
 import { openMemberStorage, type OpenedStorage } from "../cluster/storage/open-member.ts";
 import { StorageRefusal } from "../cluster/storage/refusal.ts";
 import { keptInWords, markWrongState } from "../cluster/storage/wrong-state.ts";
@@ -93,6 +94,7 @@ export class Member {
   readonly #config: MemberConfig;
   readonly #logger: Logger;
   readonly #storage: OpenedStorage;
+  #folder: FolderPresence | null = null;
   readonly #version = ownVersion();
   readonly #metrics: Metrics;
   readonly #network: HttpPeerNetwork;
@@ -197,7 +199,7 @@ export class Member {
         ...foreignCallChecks(config.id, this.#network.foreignCalls()),
       ],
       confirmConnections: async () => {
-        await this.reloadCredentials();
+        await Promise.all([this.reloadCredentials(), this.#checkFolder()]);
         return this.#replica?.confirmConnections() ?? [];
       },
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
@@ -422,15 +424,20 @@ export class Member {
   }
 
   #watchFolder(replica: Replica): void {
-    const folder = this.#storage.presence();
+    this.#folder = this.#storage.presence();
     let checked = { index: -1, atMs: 0 };
     this.#core.every("check of the data folder", folderCheckMs, async () => {
-      const [{ lastIndex: index, storageFailed }, atMs] = [replica.status, nodeClock.monotonicMs()];
-      if (storageFailed || (index === checked.index && atMs - checked.atMs < folderCheckAtRestMs)) return;
+      const [{ lastIndex: index }, atMs] = [replica.status, nodeClock.monotonicMs()];
+      if (index === checked.index && atMs - checked.atMs < folderCheckAtRestMs) return;
       checked = { index, atMs };
-      const loss = await folder.loss();
-      if (loss !== null) replica.folderLost(loss);
+      await this.#checkFolder();
     });
+  }
+
+  async #checkFolder(): Promise<void> {
+    if (this.#folder === null || this.#replica?.status.storageFailed !== false) return;
+    const loss = await this.#folder.loss();
+    if (loss !== null) this.#replica.folderLost(loss);
   }
 
   #scheduleBackups(replica: Replica): void {

@@ -197,7 +197,7 @@ export interface Core {
   readonly fileTokens: readonly AccessToken[];
   /** For the comparison with other members. Undefined until the process has set it. */
   readonly setup: MemberSetup | undefined;
-  /** Reads the certificates and the secret again, and tries them on the other members. Resolves with what fails. */
+  /** Checks the data folder, and tries the present certificates and secret on the other members. Resolves with what fails. */
   readonly confirmConnections: () => Promise<readonly Weakness[]>;
   /** The rights of every token, and the anonymous ones. */
   allRights(): Iterable<Rights>;

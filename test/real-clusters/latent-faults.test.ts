@@ -149,6 +149,19 @@ test.for(["", "wal/0000000001.wal"])(
   },
 );
 
+test("can-stop sees a log that was deleted just now, and doctor does not blame the network", async () => {
+  const cluster = await TestCluster.start({ flags: steadyLeader });
+  const leader = cluster.member(await cluster.leader());
+  const [lost, other] = cluster.others(leader.id) as [MemberProcess, MemberProcess];
+  const canStop = async ({ id }: MemberProcess) =>
+    (await rollcall(["check", "can-stop", id], serverOf([leader]))).status;
+  await expect.poll(() => canStop(other)).toBe(0);
+  rmSync(join(lost.settings.dataFolder, "wal/0000000001.wal"));
+  expect(await canStop(other)).toBe(1);
+  expect(await codesAt([leader])).not.toContain("member_cut_off");
+  await expect.poll(() => canStop(lost)).toBe(0);
+});
+
 /** n1 has founded the cluster alone, and the others have joined with a token file. */
 async function grownCluster(): Promise<TestCluster> {
   const cluster = await TestCluster.start({ size: 1, flags: steadyLeader });

@@ -236,8 +236,9 @@ function onMember(member: ClusterMember, views: readonly View[], cluster: Cluste
   const own = onChecks(id, view.cluster, cluster);
   // A member that has left for a reason of its own follows no leader either.
   const hasOwnReason = view.cluster.checks?.some(({ name, ok }) => !ok && ownReasons.includes(name)) === true;
-  if (cluster.leader !== null && view.cluster.leader === null && isCutOff(view.staleMs)) {
-    if (hasOwnReason) return own.filter(({ code }) => code !== "member_cut_off");
+  const missesLeader = cluster.leader !== null && view.cluster.leader === null;
+  if (missesLeader && hasOwnReason) return own.filter(({ code }) => code !== "member_cut_off");
+  if (missesLeader && isCutOff(view.staleMs)) {
     return [
       verdict("member_cut_off", {
         member: id,

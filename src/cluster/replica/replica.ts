@@ -201,9 +201,9 @@ export class Replica implements RegistryMember, PeerHandler {
     this.#weaknesses.probes.repeatNow();
   }
 
-  /** Tries new connections to the others now. Resolves with those that are not known to work. */
+  /** Tries new connections to the others now. Resolves with this member's weaknesses. */
   confirmConnections(): Promise<readonly Weakness[]> {
-    return new Promise((resolve) => this.#weaknesses.probes.confirm(resolve));
+    return new Promise((resolve) => this.#weaknesses.confirmOwn(resolve));
   }
 
   /** The data folder is gone. From now on this member acknowledges nothing. */

@@ -88,9 +88,18 @@ export class Weaknesses {
 
   /** What this member knows about itself. */
   get own(): readonly Weakness[] {
+    return this.#withOwnFault(this.probes.weaknesses);
+  }
+
+  /** The same, from probes of this moment. */
+  confirmOwn(done: (weaknesses: readonly Weakness[]) => void): void {
+    this.probes.confirm((found) => done(this.#withOwnFault(found)));
+  }
+
+  #withOwnFault(ofConnections: readonly Weakness[]): readonly Weakness[] {
     const member = this.#options.self.id;
     const fault = this.#ownFault(member);
-    return [...(fault === null ? [] : [{ member, peer: null, ...fault }]), ...this.probes.weaknesses];
+    return fault === null ? ofConnections : [{ member, peer: null, ...fault }, ...ofConnections];
   }
 
   /** Those of all members. `views`: the leader's. */

@@ -34,7 +34,7 @@ export const getCluster: Endpoint = read({
   kind: "diagnostic",
   path: "/v1/cluster",
   summary:
-    "The cluster as this member sees it. What it says about the other members comes from the leader. With the header `Rollcall-Probe: now`, it first reads its certificates and its secret again, and tries a new connection to each other member.",
+    "The cluster as this member sees it. What it says about the other members comes from the leader. With the header `Rollcall-Probe: now`, it first checks its data folder, reads its certificates and its secret again, and tries a new connection to each other member.",
   responses: [{ status: 200, description: "The cluster.", schema: schemas.cluster }],
   handle: async ({ caller, exchange }) => {
     // A header instead of a query parameter, which an earlier release would refuse.
