@@ -279,3 +279,17 @@ test("a leader confirms withdrawals only in its own term, and for a bounded numb
   core.term = 3;
   expect(withdraw("further", 3)).toEqual({ kind: "done", index: 7 });
 });
+
+test.each([false, true])(
+  "a write with an idempotency key is repeated only for a waiting client: gone %s",
+  (isGone) => {
+    const { writes, forwarded, forwardedInTurn } = bench("n2");
+    const answers: WriteResponse[] = [];
+    const options = { timeoutMs: 1_000, idempotencyKey: "k", by: null, isAbandoned: () => isGone };
+    writes.submit(register("a"), options, (answer) => answers.push(answer));
+    forwardedInTurn();
+    forwarded[0]!.answer(broken);
+    expect(forwardedInTurn()).toEqual(isGone ? [] : [["register"]]);
+    expect(answers).toMatchObject(isGone ? [{ error: { outcome: "unknown" } }] : []);
+  },
+);

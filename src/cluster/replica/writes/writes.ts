@@ -179,7 +179,7 @@ export class Writes {
     const decided = (outcome: BatchOutcome): void => {
       if (outcome.kind === "committed") this.#committed(writes, outcome.results, outcome.index);
       else if (outcome.kind === "refused") this.#refused(waiting, outcome.reason);
-      else if (outcome.kind === "lost") this.#lost(waiting);
+      else if (outcome.kind === "lost") this.#sendAgainIfWanted(waiting);
       else this.#unknown(waiting, outcome.reason);
       if (this.#queue.length > 0) this.#driver.wake();
     };
@@ -226,7 +226,7 @@ export class Writes {
   }
 
   /** A client that has given up may have written at another member since, and its old write must not undo that. */
-  #lost(writes: readonly PendingWrite[]): void {
+  #sendAgainIfWanted(writes: readonly PendingWrite[]): void {
     const wanted: PendingWrite[] = [];
     for (const write of writes) {
       if (!this.#sent.delete(write)) continue;
@@ -243,9 +243,9 @@ export class Writes {
 
   /** Puts the writes that may safely happen twice back into the queue. Returns the others. */
   #repeatSafeOnes(writes: readonly PendingWrite[]): readonly PendingWrite[] {
-    const repeated = writes.filter((write) => isRepeatable(write) && this.#sent.delete(write));
+    const repeated = writes.filter(isRepeatable);
     for (const write of repeated) write.mayBeApplied = true;
-    this.#queue.putBack(repeated);
+    this.#sendAgainIfWanted(repeated);
     return writes.filter((write) => !isRepeatable(write));
   }
 
@@ -334,7 +334,7 @@ function closed(why: string): RollcallError {
 }
 
 function abandoned({ envelope }: PendingWrite): RollcallError {
-  const detail = `the ${nameOf(envelope.command)} did not reach the log, and its client no longer waits`;
+  const detail = `the ${nameOf(envelope.command)} was not sent again, because its client no longer waits`;
   return new RollcallError("unavailable", detail);
 }
 
