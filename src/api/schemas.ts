@@ -641,7 +641,7 @@ export const cluster = z
         }),
       )
       .describe(
-        "Why the cluster tolerates fewer failures than its size allows. Of learners, it has only the connections that fail.",
+        "Why the cluster tolerates fewer failures than its size allows. For a learner, it lists only the connections that fail.",
       ),
     members: z
       .array(
