@@ -204,9 +204,10 @@ test("timeoutMs and the Idempotency-Key reach the member, and the default timeou
   });
   await ask("DELETE", path);
   const origin = { protocol: "native", address: "127.0.0.1" };
+  const isAbandoned: unknown = expect.any(Function);
   expect(member.submitted.map(({ options }) => options)).toEqual([
-    { timeoutMs: 250, idempotencyKey: "k", by: null, origin },
-    { timeoutMs: 5_000, idempotencyKey: null, by: null, origin },
+    { timeoutMs: 250, idempotencyKey: "k", by: null, origin, isAbandoned },
+    { timeoutMs: 5_000, idempotencyKey: null, by: null, origin, isAbandoned },
   ]);
 });
 
