@@ -405,7 +405,7 @@ export interface MemoryGauge {
 export interface Clock {
   /** Milliseconds since any fixed moment. Never goes back. */
   monotonicMs(): number;
-  /** Milliseconds since 1970. Only for people: no decision depends on it. */
+  /** Milliseconds since 1970. For people, and to align periodic work. No result depends on it. */
   wallMs(): number;
 }
 

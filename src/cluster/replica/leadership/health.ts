@@ -103,7 +103,9 @@ export class Health {
       this.#forgetOldReports(nowMs);
     }
     if (this.#driver.isLeader && (isDue || this.#measurements.isDiskHanging)) this.#judgeLeader(nowMs);
-    if (isDue) for (const { id } of this.#driver.core.membership.members) this.#ask(id);
+    if (!isDue) return;
+    const report = this.report();
+    for (const { id } of this.#driver.core.membership.members) this.#ask(id, report);
   }
 
   /** Raft has given up a leadership transfer. This includes those that an operator asked for. */
@@ -178,11 +180,11 @@ export class Health {
    * Only responses to this member's own questions count. They come from the address in the membership, while a
    * question can come from anybody who claims to be a member, and false state hashes would end this member.
    */
-  #ask(id: NodeId): void {
+  #ask(id: NodeId, report: MemberReport): void {
     const { self, ports, settings } = this.#options;
     if (id === self.id || this.#asked.has(id)) return;
     this.#asked.add(id);
-    const request = { kind: "report", report: this.report() } as const;
+    const request = { kind: "report", report } as const;
     ports.peers.request(id, request, settings.reportIntervalMs, (outcome) => {
       this.#asked.delete(id);
       if (outcome.kind === "response" && outcome.response.kind === "report")
