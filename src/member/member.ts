@@ -198,9 +198,9 @@ export class Member {
         ...(this.#replica === null ? [] : this.#nextStart.checks(this.#replica.status.membership)),
         ...foreignCallChecks(config.id, this.#network.foreignCalls()),
       ],
-      confirmConnections: async () => {
+      confirmWeaknesses: async () => {
         await Promise.all([this.reloadCredentials(), this.#checkFolder()]);
-        return this.#replica?.confirmConnections() ?? [];
+        return this.#replica?.confirmWeaknesses() ?? [];
       },
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
       watchLimits: { streamsMax: limits.watches, namesBytesMax: oldHeapLimitBytes() / 4 },

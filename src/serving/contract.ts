@@ -198,7 +198,7 @@ export interface Core {
   /** For the comparison with other members. Undefined until the process has set it. */
   readonly setup: MemberSetup | undefined;
   /** Checks the data folder, and tries the present certificates and secret on the other members. Resolves with what fails. */
-  readonly confirmConnections: () => Promise<readonly Weakness[]>;
+  readonly confirmWeaknesses: () => Promise<readonly Weakness[]>;
   /** The rights of every token, and the anonymous ones. */
   allRights(): Iterable<Rights>;
   /** The length of a pause of this process, or of a long turn of its event loop, that has just ended. */

@@ -52,7 +52,7 @@ export interface CoreOptions extends OverloadOptions {
   readonly processChecks?: () => readonly ReadinessCheck[];
   /** The same for checks that `/readyz` must not show, because it needs no token. */
   readonly operatorChecks?: () => readonly ReadinessCheck[];
-  readonly confirmConnections?: () => Promise<readonly Weakness[]>;
+  readonly confirmWeaknesses?: () => Promise<readonly Weakness[]>;
 }
 
 /** For the writes that the member makes itself. */
@@ -74,7 +74,7 @@ export class MemberCore implements ServingCore {
   readonly endingCredentials: EndingCredentials;
   readonly requests = new RequestCounts();
   setup: MemberSetup | undefined;
-  readonly confirmConnections: () => Promise<readonly Weakness[]>;
+  readonly confirmWeaknesses: () => Promise<readonly Weakness[]>;
   readonly #tokens = new Tokens(() => this.#running?.member ?? null);
   readonly #pause = new RecentPause();
   readonly own: Caller;
@@ -106,7 +106,7 @@ export class MemberCore implements ServingCore {
     this.#tokens.set(options.tokens ?? null);
     this.#processChecks = options.processChecks ?? (() => []);
     this.#operatorChecks = options.operatorChecks ?? (() => []);
-    this.confirmConnections = options.confirmConnections ?? (() => Promise.resolve([]));
+    this.confirmWeaknesses = options.confirmWeaknesses ?? (() => Promise.resolve([]));
     this.#host = {
       core: this,
       pause: this.#pause,

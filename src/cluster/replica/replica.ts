@@ -202,7 +202,7 @@ export class Replica implements RegistryMember, PeerHandler {
   }
 
   /** Tries new connections to the others now. Resolves with this member's weaknesses. */
-  confirmConnections(): Promise<readonly Weakness[]> {
+  confirmWeaknesses(): Promise<readonly Weakness[]> {
     return new Promise((resolve) => this.#weaknesses.confirmOwn(resolve));
   }
 

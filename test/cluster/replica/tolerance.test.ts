@@ -158,7 +158,7 @@ test("a member that is asked to confirm its connections finds a fault of this mo
   const cluster = new Cluster(1, 3);
   const [n1, n2] = cluster.running as [SimMember, SimMember];
   const confirmed = async (): Promise<readonly Weakness[]> => {
-    const found = n1.replica!.confirmConnections();
+    const found = n1.replica!.confirmWeaknesses();
     cluster.pass(1_500);
     return found;
   };

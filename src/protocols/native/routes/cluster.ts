@@ -39,7 +39,7 @@ export const getCluster: Endpoint = read({
   handle: async ({ caller, exchange }) => {
     // A header instead of a query parameter, which an earlier release would refuse.
     const probes = exchange.request.headers["rollcall-probe"] === "now";
-    return json(200, await clusterFacts(caller, probes ? await caller.core.confirmConnections() : []));
+    return json(200, await clusterFacts(caller, probes ? await caller.core.confirmWeaknesses() : []));
   },
 });
 
