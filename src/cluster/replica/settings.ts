@@ -170,6 +170,6 @@ export const defaultReplicaSettings: ReplicaSettings = {
   diskSoftBytes: 128 * 1024 * 1024,
   diskReserveBytes: 64 * 1024 * 1024,
   reportIntervalMs: 1_000,
-  probeEveryReports: 20,
+  probeEveryReports: 22,
   hashEveryEntries: 512,
 };

@@ -58,7 +58,7 @@ export const defaultTransportLimits: TransportLimits = {
   linkHeartbeatMs: 1000,
   silenceHeartbeatsMax: 3,
   responseTimeoutMs: 2000,
-  lookupTimeoutMs: 3000,
+  lookupTimeoutMs: 2500,
   bodyTimeoutMs: 10_000,
   backoffFirstMs: 50,
   backoffMaxMs: 1000,
