@@ -10,7 +10,7 @@ import { isDrainable, registersAgain, remarkOn } from "../api/diagnosis/service.
 import { rollcall } from "../base/lib/own-command.ts";
 import { releasedMax } from "../base/lib/hold-causes.ts";
 import { counted } from "../base/lib/in-words.ts";
-import { writeInstance, writeName } from "../base/lib/written-names.ts";
+import { shellWord, writeInstance, writeName } from "../base/lib/written-names.ts";
 
 export interface Input {
   readonly reason: string;
@@ -308,18 +308,13 @@ function limitsOf({ reason, forMs }: Input): readonly string[] {
 
 export function asCurl({ method, path, body }: ApiRequest, origin: string, hasToken: boolean): string {
   const parts = [
-    `curl -X ${method} ${quoted(origin + path)}`,
+    `curl -X ${method} ${shellWord(origin + path)}`,
     ...(hasToken ? [`-H "Authorization: Bearer $ROLLCALL_TOKEN"`] : []),
-    ...(body === undefined ? [] : [`-d ${quoted(JSON.stringify(body))}`]),
+    ...(body === undefined ? [] : [`-d ${shellWord(JSON.stringify(body))}`]),
   ];
   return parts.join(" \\\n  ");
 }
 
 export function asCommand(words: readonly string[], origin: string): string {
-  return [rollcall, ...words, "--server", origin].map(quoted).join(" ");
-}
-
-/** For a shell. */
-function quoted(word: string): string {
-  return /^[\w./:=@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+  return [rollcall, ...words, "--server", origin].map(shellWord).join(" ");
 }

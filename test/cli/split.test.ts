@@ -1,7 +1,7 @@
 /** What `split` and `doctor` say about the consumers that may not follow a traffic split. */
 
 import { expect, test } from "vitest";
-import { doubtsInWords, followingOf, sharesOf } from "../../src/api/diagnosis/split.ts";
+import { doubtsInWords, followingOf, leftoversInWords, sharesOf } from "../../src/api/diagnosis/split.ts";
 import type { ClusterClient } from "../../src/api/types.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { Registry } from "../../src/client/registry.ts";
@@ -71,6 +71,29 @@ test.each([
   expect((await rollcall("split", "pay", "-s", url)).noted).toBe("");
   await fetch(`${url}/v1/services/pay/instances`, { headers: { "user-agent": userAgent } });
   expect((await rollcall("split", "pay", "-s", url)).noted).toContain(doubt);
+});
+
+test("split says how many calls a version without a share keeps, until the command that it names has drained it", async () => {
+  const { url } = await servedMember();
+  const run = (words: string) => rollcall(...words.split(" "), "-s", url);
+  await run("register pay a1 --host h --port 1 --version constructor");
+  await run("register pay a2 --host h --port 2 --version v2");
+  await run("register pay a3 --host h --port 3");
+  expect((await run("split pay v2=5")).noted).toBe("");
+  const { printed, noted } = await run("split pay v2=100");
+  expect(printed).toContain("constructor\t\t1\t0%\n");
+  expect(noted).toContain("still send 0.39% of their calls to version constructor.");
+  const commands = noted.match(/drain pay.*/g)!;
+  expect(commands).toEqual(["drain pay/a3", "drain pay --version constructor"]);
+  for (const command of commands) await run(`${command} --yes`);
+  expect((await run("split pay")).noted).toBe("");
+});
+
+test("a version in a suggested command stays one word", () => {
+  const fleet = ["v2", "a b;c"].map((version) => ({ id: "a", version, status: "up", weight: 1 }) as const);
+  expect(leftoversInWords({ namespace: "shop", name: "pay" }, { v2: 100 }, fleet)[0]).toMatch(
+    /drain pay --version 'a b;c' -n shop$/,
+  );
 });
 
 const shares = sharesOf(

@@ -1,9 +1,12 @@
 /** A traffic split in the weights that Nacos, Consul and DNS list. */
 
 import { Resolver } from "node:dns/promises";
-import { expect, onTestFinished, test, vi } from "vitest";
+import fc from "fast-check";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { leftoversInWords, sharesOf } from "../../src/api/diagnosis/split.ts";
 import { finish } from "../../src/base/lib/steps.ts";
-import { scaleFor, splitOf } from "../../src/protocols/common/split-weights.ts";
+import { scaleFor } from "../../src/base/lib/split-scale.ts";
+import { splitOf } from "../../src/protocols/common/split-weights.ts";
 import { fromConsul } from "../../src/protocols/consul/copies.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { openDnsPort } from "../../src/protocols/dns/server.ts";
@@ -19,7 +22,12 @@ const host = "10.0.0.1";
 
 interface Entry {
   readonly Node: Parameters<typeof fromConsul>[0];
-  readonly Service: { readonly ID: string; readonly Weights: { readonly Passing: number } };
+  readonly Service: {
+    readonly ID: string;
+    readonly Port: number;
+    readonly Meta: object;
+    readonly Weights: { readonly Passing: number };
+  };
 }
 
 /** `web` has v1 at the ports 1 to 3, and v2 at port 4. */
@@ -103,11 +111,11 @@ test("a new split is pushed to Nacos' subscribers", async () => {
   expect(JSON.stringify(await client.heard())).toContain('"port":4,"weight":40,');
 });
 
-test("a version without a share stays listed with the weight 0, unless a filter leaves no other", async () => {
+test("a version without a share stays listed with the weight 1, unless a filter leaves no other", async () => {
   const { nacos, consul, split, addToConsul } = await serveWeb();
   await addToConsul();
   await split({ v2: 0 });
-  expect(weightsOf(await nacos())).toEqual([255, 255, 255, 0]);
+  expect(weightsOf(await nacos())).toEqual([255, 255, 255, 1]);
   expect(passingOf(await consul("filter=Service.Meta.version==v2"))).toEqual([255]);
 });
 
@@ -120,32 +128,38 @@ test("the share of an instance that is down goes to the others of its version", 
 });
 
 test.each(["POST", "PUT", "PATCH"])(
-  "a listed instance that Nacos' %s writes back keeps its stored weight, unless the program has changed it",
+  "an instance from a list of 1.2.0 that Nacos' %s writes back keeps its stored weight, unless the program has changed it",
   async (method) => {
-    const { ask, nacos, split } = await serveWeb();
+    const { ask, nacos } = await serveWeb();
     const address = { serviceName: "web", ip: host, port: "4" };
     await ask("POST", "ns/instance", { ...address, weight: "0.5", metadata: "version=v2" });
-    await split({ v2: 5 });
     const find = async (): Promise<Host> => (await nacos()).find(({ port }) => port === 4)!;
-    const { weight, metadata } = await find();
-    await split({});
-    const writeBack = { ...address, metadata: JSON.stringify(metadata) };
-    await ask(method, "ns/instance", { ...writeBack, weight: String(weight) });
+    const marked = (mark: string) => ({
+      ...address,
+      metadata: JSON.stringify({ version: "v2", "rollcall-weight": mark }),
+    });
+    const writeBack = marked("40=0.5");
+    await ask(method, "ns/instance", { ...writeBack, weight: "40" });
     expect([(await find()).weight, (await find()).metadata]).toEqual([0.5, { version: "v2" }]);
     await ask(method, "ns/instance", { ...writeBack, weight: "7" });
     expect((await find()).weight).toBe(7);
+    await ask(method, "ns/instance", { ...marked("0=7"), weight: "0" });
+    expect((await find()).weight).toBe(0);
   },
 );
 
-test.each([5, 0])(
-  "a Consul service with %i % keeps its weights when it is written back or copied",
-  async (v2) => {
+test.each([
+  { Passing: 40, Warning: 13 },
+  { Passing: 0, Warning: 0 },
+])(
+  "a Consul service that 1.2.0 has listed with %o keeps its weights when it is written back or copied",
+  async (Weights) => {
     const { consulUrl, put, consul, split, addToConsul } = await serveWeb();
     await addToConsul({ Passing: 6, Warning: 2 });
-    await split({ v2 });
+    await split({ v2: 50 });
     const { Node, Service } = (await consul()).at(-1)!;
-    const { Meta, Weights } = Service as Entry["Service"] & { readonly Meta: object };
-    const copy = fromConsul(Node, Service, false);
+    const Meta = { version: "v2", "rollcall-weight": `${Weights.Passing}=6,${Weights.Warning}=2` };
+    const copy = fromConsul(Node, { ...Service, Meta, Weights }, false);
     expect([copy.weight, copy.metadata["rollcall-weight"]]).toEqual([6, undefined]);
     await put(`${consulUrl}/agent/service/register`, {
       ID: "b",
@@ -163,7 +177,7 @@ test.each([5, 0])(
 );
 
 test.each(["POST", "PUT", "PATCH"])(
-  "Nacos' %s of a listed weight without metadata keeps the stored weight, and any other weight is stored",
+  "Nacos' %s of a listed weight keeps the stored weight, and any other weight is stored",
   async (method) => {
     const { ask, register, split } = await serveWeb();
     await register("near", { host, port: 5, version: "v1", zone: "east" });
@@ -188,7 +202,7 @@ test.each(["POST", "PUT", "PATCH"])(
   },
 );
 
-test("a gRPC registration of a listed weight without metadata keeps the stored weight", async () => {
+test("a gRPC registration of a listed weight keeps the stored weight", async () => {
   const { connect, core, split } = await serveWeb();
   const client = connect();
   const write = async (weight: number): Promise<number | undefined> => {
@@ -207,7 +221,7 @@ test.each([
   ["agent/service/register", 5, "tag=blue"],
   ["catalog/register", 5, ""],
 ])(
-  "Consul's %s of listed weights without metadata keeps the stored ones, and others are stored (v2=%i %s)",
+  "Consul's %s of listed weights keeps the stored ones, and others are stored (v2=%i %s)",
   async (path, v2, query) => {
     const { consulUrl, put, consul, register, split } = await serveWeb();
     await register("a1", { host, port: 1, version: "v1", tags: ["blue"] });
@@ -270,10 +284,10 @@ test("a new version at the same address gets its own weight, even if the old ver
   };
   await deploy("v2", 6);
   await split({ v1: 100 });
-  expect(weightsOf(await nacos())).toEqual([255, 255, 255, 0, 0]);
-  await deploy("v1", 0);
+  expect(weightsOf(await nacos())).toEqual([255, 255, 255, 1, 1]);
+  await deploy("v1", 1);
   await split({});
-  expect(weightsOf(await nacos())).toEqual([1, 1, 1, 0, 0]);
+  expect(weightsOf(await nacos())).toEqual([1, 1, 1, 1, 1]);
 });
 
 test.each(["consul", "nacos"])(
@@ -288,7 +302,6 @@ test.each(["consul", "nacos"])(
     });
     const copies = async () => (await context.registry.discover("web")).instances;
     await pollFor(10_000, async () => weightsOf(await copies())).toEqual([1, 1, 1, 6]);
-    expect(JSON.stringify(await copies())).not.toContain("rollcall-weight");
   },
 );
 
@@ -336,4 +349,133 @@ test("whole weights give a version its share within a hundredth of it, with up t
       const share = (100 * fresh * scale(v2)) / (fresh * scale(v2) + old * scale(v1));
       expect(Math.abs(share / percent - 1), `${percent} % for ${fresh} of ${all.length}`).toBeLessThan(0.01);
     }
+});
+
+test("an override with the weight 0 is a critical check in Consul's lists, until it ends", async () => {
+  const { url, put, consul } = await serveWeb();
+  const override = `${url}/v1/services/web/instances/a1/override`;
+  await put(override, { weight: 0, reason: "slow" });
+  expect((await consul())[0]).toMatchObject({
+    Service: { Weights: { Passing: 1 } },
+    Checks: [{ Status: "passing" }, { Status: "critical", Notes: "Its weight is 0." }],
+  });
+  expect(await consul("passing")).toHaveLength(2);
+  await fetch(override, { method: "DELETE" });
+  expect(await consul("passing")).toHaveLength(3);
+});
+
+// ------------------------------------------------------------------ random fleets and shares
+
+const versions = ["v1", "v2", "constructor"];
+
+const fleets = fc
+  .array(
+    fc.record({
+      version: fc.constantFrom(...versions, undefined),
+      weight: fc.constantFrom(0, 1, 1, 2, 10, 100),
+      status: fc.constantFrom("up", "up", "up", "down"),
+      zone: fc.constantFrom("east", "west"),
+    }),
+    { minLength: 3, maxLength: 9 },
+  )
+  .map((fleet) => fleet.map((one, i) => ({ ...one, id: `a${i + 1}`, port: i + 1 })));
+
+const splits = fc
+  .dictionary(fc.constantFrom(...versions), fc.constantFrom(0, 1, 5, 50, 95, 100), {
+    minKeys: 1,
+    noNullPrototype: true,
+  })
+  .filter((split) => sum(Object.values(split)) <= 100);
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((all, one) => all + one, 0);
+}
+
+describe.each(fc.sample(fc.record({ fleet: fleets, shares: splits }), { seed: 1, numRuns: 20 }))(
+  "random fleet %#",
+  ({ fleet, shares }) => {
+    async function serveFleet() {
+      const served = await serveWeb();
+      for (const { id, ...instance } of fleet) await served.register(id, { host, ...instance });
+      return served;
+    }
+    const callable = fleet
+      .filter(({ status, weight }) => status === "up" && weight > 0)
+      .map(({ port }) => port);
+
+    test("lists have legal weights, the same callable instances and the same metadata, with and without a split", async () => {
+      const { nacos, consul, resolver, split } = await serveFleet();
+      const look = async (): Promise<object> => {
+        const [hosts, entries] = [await nacos(), await consul()];
+        for (const weight of passingOf(entries))
+          expect(weight).toSatisfy((one) => Number.isInteger(one) && one >= 1 && one <= 65_535);
+        expect(Math.max(...weightsOf(hosts))).toBeLessThanOrEqual(10_000);
+        const records = callable.length === 0 ? [] : await resolver.resolveSrv("web.service.consul");
+        for (const listed of [hosts.filter(({ healthy }) => healthy), records])
+          expect(
+            listed
+              .flatMap(({ port, weight }) => (weight > 0 ? port : []))
+              .toSorted((left, right) => left - right),
+          ).toEqual(callable);
+        expect((await consul("passing")).map(({ Service }) => Service.Port)).toEqual(callable);
+        return [hosts.map(({ metadata }) => metadata), entries.map(({ Service }) => Service.Meta)];
+      };
+      const before = await look();
+      await split(shares);
+      expect(await look()).toEqual(before);
+    });
+
+    test("a listed weight that is written back changes nothing, and the weight 0 is stored", async () => {
+      const { ask, url, put } = await serveWeb();
+      const write = async (
+        method: string,
+        { port, zone, version, status }: (typeof fleet)[number],
+        weight: number,
+      ) => {
+        const metadata = JSON.stringify({ version });
+        const fields = {
+          clusterName: zone,
+          healthy: String(status === "up"),
+          weight: String(weight),
+          metadata,
+        };
+        await ask(method, "ns/instance", { serviceName: "cart", ip: host, port: String(port), ...fields });
+        return (await ask("GET", `ns/instance?serviceName=cart&ip=${host}&port=${port}&cluster=${zone}`))
+          .json["weight"];
+      };
+      for (const one of fleet) await write("POST", one, one.weight);
+      await put(`${url}/v1/services/cart/settings`, { trafficSplit: shares });
+      const listed = weightsOf(
+        (await ask("GET", "ns/instance/list?serviceName=cart")).json["hosts"] as Host[],
+      );
+      const methods = ["POST", "PUT", "PATCH"];
+      for (const [i, one] of fleet.entries())
+        expect(await write(methods[i % 3]!, one, listed[i]!)).toBe(one.weight);
+      for (const [i, one] of fleet.entries()) expect(await write(methods[i % 3]!, one, 0)).toBe(0);
+    });
+  },
+);
+
+test("each version gets its share, less the calls that `split` reports for the versions without one", () => {
+  fc.assert(
+    fc.property(fleets, splits, (fleet, shares) => {
+      const up = fleet
+        .filter(({ status }) => status === "up")
+        .map(({ version = null, weight }) => ({ version, weight }));
+      const scale = finish(scaleFor(Object.entries(shares), up));
+      const total = sum(up.map(scale)) || 1;
+      const found = sharesOf(shares, fleet).map(({ version, callsPercent }) => ({
+        target: callsPercent,
+        percent: (100 * sum(up.filter((one) => one.version === version).map(scale))) / total,
+      }));
+      const leftovers = found.flatMap(({ target, percent }) => (target === 0 && percent > 0 ? percent : []));
+      const reported = leftoversInWords({ namespace: "default", name: "web" }, shares, fleet);
+      expect(reported.map((text) => Number(/([\d.]+)%/.exec(text)![1]))).toEqual(
+        leftovers.map((one) => expect.closeTo(one, 1)),
+      );
+      for (const { target, percent } of found.filter((one) => one.target > 0))
+        expect(percent).toBeCloseTo(target * (1 - sum(leftovers) / 100), 0);
+    }),
+    { seed: 1, numRuns: 1_000 },
+  );
 });

@@ -7,7 +7,9 @@ import type { ClientList, ClusterClient, InstanceJson, ServiceJson } from "../ty
 import { rollcall } from "../../base/lib/own-command.ts";
 import { partsOf, sumOf, writeSplit, type TrafficSplitJson } from "../../base/lib/traffic-split.ts";
 import { counted } from "../../base/lib/in-words.ts";
-import { writeName } from "../../base/lib/written-names.ts";
+import { scaleFor } from "../../base/lib/split-scale.ts";
+import { finish } from "../../base/lib/steps.ts";
+import { shellWord, writeInstance, writeName } from "../../base/lib/written-names.ts";
 import { flagFor, titleOf } from "./service.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 import { gapsIn } from "./clients.ts";
@@ -49,7 +51,7 @@ export function sharesOf(
       );
       return {
         version,
-        percent: version === null ? null : (given?.[version] ?? null),
+        percent: split.find(([name]) => name === version)?.[1] ?? null,
         up: up.filter(isOf).length,
         callsPercent: 100 * shares.reduce((sum, share) => sum + share, 0),
         evenPercent: (100 * up.filter(isOf).length) / Math.max(1, up.length),
@@ -57,13 +59,41 @@ export function sharesOf(
     });
 }
 
-function weightOf(instances: readonly Facts[]): number {
+function weightOf(instances: readonly Pick<Facts, "weight">[]): number {
   return instances.reduce((sum, { weight }) => sum + weight, 0);
 }
 
 /** Such as `5%` or `0.3%`. */
 export function percentInWords(percent: number): string {
   return `${Math.round(percent * 10) / 10}%`;
+}
+
+/** A sentence for each version that has no share, and still gets calls because of its listed weight. */
+export function leftoversInWords(
+  { namespace, name }: Pick<ServiceJson, "namespace" | "name">,
+  given: TrafficSplitJson | undefined,
+  instances: readonly (Facts & Pick<InstanceJson, "id">)[],
+): readonly string[] {
+  const callable = instances
+    .filter(({ status, weight }) => status === "up" && weight > 0)
+    .map(({ id, version = null, weight }) => ({ id, version, weight }));
+  const scale = finish(scaleFor(Object.entries(given ?? {}), callable));
+  const listed = callable.map((one) => ({ ...one, weight: scale(one) }));
+  return sharesOf(given, instances).flatMap(({ version, callsPercent }) => {
+    const own = listed.filter((one) => one.version === version);
+    if (callsPercent > 0 || own[0] === undefined) return [];
+    const percent = Number(((100 * weightOf(own)) / weightOf(listed)).toPrecision(2));
+    const [which, how] =
+      version === null
+        ? [
+            "instances without a version",
+            `drain each of them, as in: ${rollcall} drain ${writeInstance({ service: name, id: own[0].id })}`,
+          ]
+        : [`version ${version}`, `run: ${rollcall} drain ${writeName(name)} --version ${shellWord(version)}`];
+    return printableLine(
+      `Consumers that follow the weights of Nacos, Consul or DNS still send ${percent}% of their calls to ${which}. To stop that, ${how}${flagFor(namespace)}`,
+    );
+  });
 }
 
 type Following = NonNullable<ClusterClient["followsSplit"]>;

@@ -29,3 +29,8 @@ export function readName(written: string): string {
 export function writeInstance({ service, id }: { readonly service: string; readonly id: string }): string {
   return `${writeName(service)}/${writeName(id)}`;
 }
+
+/** For any other text in a command: in quotes, if a shell would take it apart. */
+export function shellWord(word: string): string {
+  return /^[\w./:=@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}

@@ -1,5 +1,5 @@
 import type { Json, ServiceSettings } from "../../api/types.ts";
-import { percentInWords, sharesOf } from "../../api/diagnosis/split.ts";
+import { leftoversInWords, percentInWords, sharesOf } from "../../api/diagnosis/split.ts";
 import { printableLine } from "../../base/lib/printable.ts";
 import { nearestName } from "../../base/lib/nearest-name.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -61,7 +61,8 @@ export function define(command: Command): void {
         ],
         json: { trafficSplit: trafficSplit ?? {}, versions, mayNotFollow: consumers?.mayNotFollow },
       });
-      for (const doubt of consumers?.doubts ?? []) note(doubt);
+      const leftovers = leftoversInWords({ namespace, name: service }, trafficSplit, list.instances);
+      for (const remark of [...(consumers?.doubts ?? []), ...leftovers]) note(remark);
     });
 }
 
@@ -99,7 +100,8 @@ The remainder of 100% goes to all other versions. While a version has no instanc
 TARGET is what each version gets now from consumers that follow the split. The command names the recorded consumers
 that may not. ${rollcall} history SERVICE says who has changed the split.
   ${rollcall} split payments v2=5           5% for version v2, the rest as before
-  ${rollcall} split payments v1=95 v2=5     and nothing for any other version
-  ${rollcall} split payments v3=0 --create  v3 can be deployed, and gets no calls yet
+  ${rollcall} split payments v1=95 v2=5     and no share for any other version
+  ${rollcall} split payments v3=0 --create  v3 can be deployed, and has no share yet
   ${rollcall} split payments --clear
-The Node client, gRPC and Envoy follow the split. Clients of Nacos, Consul and DNS SRV follow it if they balance by weight.`;
+The Node client, gRPC and Envoy follow the split. Clients of Nacos, Consul and DNS SRV follow it if they balance by weight.
+They still send a few calls to a version without a share, until you drain that version.`;

@@ -220,7 +220,9 @@ export class ConsulCatalog {
   /** A token that may not read nodes gets an empty list for every service, and no error. */
   async #service(name: string, signal: AbortSignal): Promise<Service> {
     const { http } = this.#api;
-    const request = { path: this.#api.path(`health/service/${encodeURIComponent(name)}`), signal };
+    // Consul ignores the parameter. If the other side is a Rollcall, its traffic split must not get into the copies.
+    const path = this.#api.path(`health/service/${encodeURIComponent(name)}`, { "stored-weights": "true" });
+    const request = { path, signal };
     // The service may come or go between the two responses, but hardly twice.
     for (let attempt = 1; attempt <= 2; attempt += 1) {
       const response = await http.ask(request);

@@ -33,7 +33,7 @@ const catchUpMs = 1_000;
 const gatherMs = 250;
 
 /** The parameters that change what a list has. */
-const listParameters = ["passing", "tag", "node-meta", "filter", "peer", "near"];
+const listParameters = ["passing", "tag", "node-meta", "filter", "peer", "near", "stored-weights"];
 
 /** Reads the services in its first step. Through this call it finds the nodes as they were then. */
 export type MakeList = (call: ConsulCall, piece: Piece) => LongText;

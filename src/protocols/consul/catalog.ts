@@ -43,7 +43,8 @@ import {
 import { nodeNamed, nodeRecord, servicesOn, isRegistered } from "./lookup.ts";
 import { isSameName } from "./machine.ts";
 import { consulService, machineChecksJson } from "./members.ts";
-import { scaleFor, splitOf, weightedIfUp, type Scale } from "../common/split-weights.ts";
+import { scaleFor, type Scale } from "../../base/lib/split-scale.ts";
+import { splitOf, weightedIfUp } from "../common/split-weights.ts";
 
 export async function healthService(call: ConsulCall): Promise<HttpResponse> {
   if (goFlag(call.query.get("passing") || "true") === null)
@@ -78,7 +79,7 @@ function respondForInstances(
   function* list(snapshotCall: ConsulCall): LongText {
     if (isOfServers(snapshotCall)) return yield* jsonText(describeServers(snapshotCall).values());
     const named = instancesNamed(snapshotCall.caller.view, snapshotCall.namespace, serviceIn(snapshotCall));
-    const split = splitOf(snapshotCall.caller.view, named);
+    const split = call.query.has("stored-weights") ? [] : splitOf(snapshotCall.caller.view, named);
     const instances = yield* meantAmong(snapshotCall, named);
     if (split.length === 0)
       return yield* jsonText(

@@ -14,7 +14,7 @@ import { factsOf, isOfConsul, nodeAddressesOf, originalOf, serviceAddressesOf, t
 import { durationText } from "./go-values.ts";
 import { nodeRecord } from "./lookup.ts";
 import { agentMeta, machineId } from "./self-description.ts";
-import { withScaledMark, type Scale } from "../common/split-weights.ts";
+import type { Scale } from "../../base/lib/split-scale.ts";
 import { versionOf } from "../../state/registry/labels.ts";
 
 /** With `service`, the node as that service has it: see `describesNode`. */
@@ -152,24 +152,21 @@ export function serviceJson(instance: Instance, scale?: Scale) {
     ID: facts.id,
     Service: instance.service,
     ...definition,
-    ...(scale && scaledJson(definition, versionOf(instance.declared), scale)),
+    Weights: listedWeights(definition.Weights, instance, scale),
     ...(namespace !== "default" && { Namespace: namespace }),
     CreateIndex: instance.incarnation,
     ModifyIndex: instance.revision,
   };
 }
 
-function scaledJson(
-  { Meta, Weights }: ReturnType<typeof definitionJson>,
-  version: string | null,
-  scale: Scale,
+/** Consul has no passing weight below 1, and nginx refuses one. So `checksJson` shows the weight 0 as a critical check. */
+function listedWeights(
+  { Passing, Warning }: ReturnType<typeof definitionJson>["Weights"],
+  { declared }: Instance,
+  scale?: Scale,
 ) {
-  const Passing = scale({ version, weight: Weights.Passing });
-  const Warning = scale({ version, weight: Weights.Warning });
-  return {
-    Meta: withScaledMark(Meta, [Passing, Weights.Passing], [Warning, Weights.Warning]),
-    Weights: { Passing, Warning },
-  };
+  const listed = (weight: number): number => scale?.({ version: versionOf(declared), weight }) ?? weight;
+  return { Passing: Math.max(1, listed(Passing)), Warning: listed(Warning) };
 }
 
 /** A service and its node as the catalog lists them: in one object. */
@@ -229,7 +226,7 @@ export function nodeChecksJson(
   return [alive, ...checks];
 }
 
-/** The checks of a service or a node. Whatever else keeps it from being up is shown as one more check. */
+/** The checks of a service or a node. Whatever else keeps calls from it is shown as one more check. */
 export function checksJson(instance: Instance): CheckJson[] {
   const { id, node } = factsOf(instance);
   const common = {
@@ -244,22 +241,28 @@ export function checksJson(instance: Instance): CheckJson[] {
   const shown = checksOf(instance).map((check) => ({ ...common, ...checkJson(instance, check) }));
   // The checks of the node are listed beside these.
   const alone = instance.inherited === null ? instance : { ...instance, inherited: null };
-  const status = statusOf(alone);
-  if (status === "draining") {
+  if (statusOf(alone) === "draining") {
     const names = isNode(instance)
       ? { CheckID: "_node_maintenance", Name: "Node Maintenance Mode" }
       : { CheckID: `_service_maintenance:${id}`, Name: "Service Maintenance Mode" };
     const Notes = (instance.drain ?? instance.override)?.reason ?? factsOf(instance).maintenance ?? "";
     return [...shown, { ...common, ...names, Status: "critical", Notes, Type: "maintenance" }];
   }
-  const isWarning = status === "up" && originalOf(instance).isWarning === true;
-  if ((status === "up" && !isWarning) || shown.some(({ Status }) => Status === "critical")) return shown;
+  const why = troubleOf(alone);
+  if (why === null || shown.some(({ Status }) => Status === "critical")) return shown;
   const CheckID = shown.length === 0 ? `service:${id}` : `_status:${id}`;
-  const why = isWarning
-    ? { Status: "warning" as const, Notes: "A check of its original warns." }
-    : { Status: "critical" as const, Notes: `It is ${status}.`, Output: statusCause(alone) ?? "" };
   const Name = `Service '${instance.service}' check`;
   return [...shown, { ...common, CheckID, Name, ...why, Type: "ttl" }];
+}
+
+function troubleOf(instance: Instance): { Status: CheckStatus; Notes: string; Output?: string } | null {
+  const { status, weight } = effective(instance);
+  if (status !== "up")
+    return { Status: "critical", Notes: `It is ${status}.`, Output: statusCause(instance) ?? "" };
+  if (weight === 0 && !isNode(instance)) return { Status: "critical", Notes: "Its weight is 0." };
+  return originalOf(instance).isWarning
+    ? { Status: "warning", Notes: "A check of its original warns." }
+    : null;
 }
 
 function checkJson(instance: Instance, { definition, result }: Check) {

@@ -6,7 +6,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { parseHostAndPort } from "../../base/lib/host-and-port.ts";
 import type { Reach } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
-import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
+import type { Declaration, Instance } from "../../state/registry/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { parseWith } from "../../serving/input/json.ts";
@@ -15,7 +15,7 @@ import { isWildcardAddress, meantWeights } from "./definition-fields.ts";
 import type { ServiceFields } from "./definition-schemas.ts";
 import { factsOf, storedProxy, type Facts } from "./facts.ts";
 import { isZero } from "./go-values.ts";
-import { listedScales, unscaled, withoutScaledMark } from "../common/split-weights.ts";
+import { unscaled, weightToStore, withoutScaledMark } from "../common/split-weights.ts";
 
 export interface Described {
   readonly declared: Declaration;
@@ -69,17 +69,14 @@ export function withStoredWeights(
 ): ServiceFields {
   const { Weights, Meta } = given;
   if (present === null || !Weights) return given;
-  const stored = { Passing: present.declared.weight, Warning: factsOf(present).warningWeight ?? 1 };
-  const written = meantWeights(Weights.Passing, Weights.Warning);
-  if (written.Passing === stored.Passing && written.Warning === stored.Warning) return given;
-  const scales = listedScales(registry, present, Meta, {
-    listsOf: ({ tags }) => tags,
-    weightOf: ({ weight }) => weight,
-  });
-  const shown = { ...stored, Passing: effective(present).weight };
-  const meant = (name: keyof typeof stored): number =>
-    scales.some((scale) => scale(shown[name]) === Weights[name]) ? stored[name] : Weights[name];
-  return { ...given, Weights: { Passing: meant("Passing"), Warning: meant("Warning") } };
+  const listing = { listsOf: ({ tags }: Declaration) => tags, weightOf: ({ weight }: Declaration) => weight };
+  const meant = (weight: number, writtenOf?: () => number): number =>
+    weightToStore(registry, present, { weight, metadata: Meta }, listing, writtenOf);
+  const Passing = meant(Weights.Passing);
+  const Warning = meant(Weights.Warning, () => factsOf(present).warningWeight ?? 1);
+  return Passing === Weights.Passing && Warning === Weights.Warning
+    ? given
+    : { ...given, Weights: { Passing, Warning } };
 }
 
 function positionsOf(given: readonly string[], tags: readonly string[]): number[] {

@@ -21,6 +21,7 @@ import {
   isEnabled,
   metadataOf,
   statusOf,
+  meantWeight,
   withStoredWeight,
   type GivenInstance,
 } from "./instances.ts";
@@ -30,7 +31,7 @@ import * as registrations from "./registrations.ts";
 import { currentList, infoForHttp, withLongHosts } from "./service-info.ts";
 import { serviceExists } from "./services.ts";
 import { UdpPushes } from "./udp-pushes.ts";
-import { unscaled, withoutScaledMark } from "../common/split-weights.ts";
+import { withoutScaledMark } from "../common/split-weights.ts";
 
 /** A JSON object, or `a=b,c=d`. Undefined if the parameter is missing. */
 export function metadataIn(parameters: Parameters): Record<string, string> | undefined {
@@ -98,7 +99,7 @@ export async function replaceUpdate(call: NacosCall): Promise<HttpResponse> {
   // Validates the address and the metadata.
   declarationOf(given, 30_000);
   const updateFor = (present: Instance | null): Update => ({
-    weight: unscaled(withStoredWeight(call.caller.view, present, given).weight ?? 1, given.metadata),
+    weight: meantWeight(withStoredWeight(call.caller.view, present, given)),
     enabled: given.enabled ?? true,
     metadata: withoutScaledMark(given.metadata ?? {}),
   });
@@ -127,7 +128,7 @@ export async function patchUpdate(call: NacosCall): Promise<HttpResponse> {
       weight:
         weight === undefined
           ? earlier.weight
-          : unscaled(withStoredWeight(call.caller.view, present, { weight, metadata }).weight, metadata),
+          : meantWeight(withStoredWeight(call.caller.view, present, { weight, metadata })),
       enabled: enabled ?? earlier.enabled,
       metadata: withoutScaledMark(metadata ?? earlier.metadata),
     }),

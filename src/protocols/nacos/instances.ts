@@ -13,7 +13,7 @@ import {
 import { parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { groupedName, type NacosService } from "./names.ts";
-import { listedScales, unscaled, withoutScaledMark } from "../common/split-weights.ts";
+import { unscaled, weightToStore, withoutScaledMark } from "../common/split-weights.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 
 export const defaultCluster = "DEFAULT";
@@ -88,10 +88,15 @@ export function idOf({ ip, port }: { readonly ip: string; readonly port: number 
   return hostAndPort({ host: withoutBrackets(ip), port });
 }
 
+/** The weight 0 is how operators take an instance out of use, so no mark undoes it. */
+export function meantWeight({ weight, metadata }: Pick<GivenInstance, "weight" | "metadata">): number {
+  return weight === 0 ? 0 : unscaled(weight ?? 1, metadata);
+}
+
 /** The fields of a registration, not validated yet. */
 export function registrationOf(given: GivenInstance) {
   const { ip, port, instanceId, clusterName } = given;
-  const [weight, enabled] = [unscaled(given.weight ?? 1, given.metadata), given.enabled ?? true];
+  const [weight, enabled] = [meantWeight(given), given.enabled ?? true];
   const { version, metadata } = splitVersion(withoutScaledMark(given.metadata ?? {}));
   return {
     host: withoutBrackets(ip),
@@ -167,12 +172,10 @@ export function withStoredWeight<Given extends Pick<GivenInstance, "weight" | "m
   given: Given,
 ): Given {
   const { weight, metadata } = given;
-  if (present === null || typeof weight !== "number" || weight === weightOf(present.declared)) return given;
+  if (present === null || typeof weight !== "number") return given;
   const listing = { listsOf: ({ zone }: Declaration) => [zone ?? defaultCluster], weightOf };
-  const isListed = listedScales(registry, present, metadata, listing).some(
-    (scale) => scale(weightOf(effective(present))) === weight,
-  );
-  return isListed ? { ...given, weight: weightOf(present.declared) } : given;
+  const stored = weightToStore(registry, present, { weight, metadata }, listing);
+  return stored === weight ? given : { ...given, weight: stored };
 }
 
 /** A persistent instance has no client that keeps it alive. Before `typedChecks`, its probes renewed a lease. */

@@ -8,7 +8,8 @@ import { inTurns } from "../../serving/long-work.ts";
 import { listTime } from "./list-clock.ts";
 import { groupedName, registryServiceName, type Place } from "./names.ts";
 import { findServiceRecord } from "./services.ts";
-import { scaleFor, splitOf, withScaledMark, type Weighted } from "../common/split-weights.ts";
+import { scaleFor, type Weighted } from "../../base/lib/split-scale.ts";
+import { splitOf } from "../common/split-weights.ts";
 import { versionOf } from "../../state/registry/labels.ts";
 import type { Instance } from "../../state/registry/model.ts";
 
@@ -49,9 +50,7 @@ export function* selectHosts(registry: MachineView, wanted: Wanted): Steps<Selec
   const scale = split.length === 0 ? null : yield* scaleFor(split, called.values().map(weightedOf));
   const hosts = yield* mapInSteps(wanted.healthyOnly ? called : listed, (one) => {
     const host = reachProtectionThreshold ? { ...one.host, healthy: true } : one.host;
-    if (scale === null) return host;
-    const weight = scale(weightedOf(one));
-    return { ...host, weight, metadata: withScaledMark(host.metadata, [weight, host.weight]) };
+    return scale === null ? host : { ...host, weight: scale(weightedOf(one)) };
   });
   return { hosts, reachProtectionThreshold };
 }
