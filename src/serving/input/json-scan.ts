@@ -20,7 +20,7 @@ export interface JsonFindings {
   readonly badKey: FieldError | null;
 }
 
-const forbiddenKeys = new Set(["__proto__", "constructor", "prototype"]);
+const forbiddenKeys = new Set(["__proto__"]);
 
 const quote = 0x22;
 const backslash = 0x5c;

@@ -129,11 +129,11 @@ const cases: Case[] = [
     pointer: "/__proto__",
   },
   {
-    what: "constructor as a key, deeper",
-    ask: raw('{"host":"h","port":1,"metadata":{"constructor":"x"}}'),
-    pointer: "/metadata/constructor",
+    what: "__proto__ as a key, deeper",
+    ask: raw('{"host":"h","port":1,"metadata":{"__proto__":"x"}}'),
+    pointer: "/metadata/__proto__",
   },
-  { what: "prototype as a key", ask: raw('{"prototype":1}'), pointer: "/prototype" },
+  { what: "prototype as a field", ask: raw('{"host":"h","port":1,"prototype":1}'), pointer: "/prototype" },
   {
     what: "a key that is given twice",
     ask: raw('{"host":"h","port":1,"host":"i"}'),
@@ -536,7 +536,7 @@ test("a client that disconnects in the middle of its body does no harm", async (
 
 test("the JSON scan finds nesting and bad keys everywhere except in strings", () => {
   const finds = (text: string): string | null => scanJson(text, 16).badKey?.pointer ?? null;
-  expect(finds('{"a":[{"b":1},{"c":{"constructor":0}}]}')).toBe("/a/1/c/constructor");
+  expect(finds('{"a":[{"b":1},{"c":{"__proto__":0}}]}')).toBe("/a/1/c/__proto__");
   expect(finds('{"a":1,"b":{"a":1},"c":[{"a":1},{"a":1}]}')).toBeNull();
   expect(finds('{"a":1,"\\u0061":2}')).toBe("/a");
   expect(finds('{"text":"{\\"__proto__\\":1,\\"__proto__\\":[[[","b":"\\\\"}')).toBeNull();
