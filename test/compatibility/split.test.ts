@@ -25,8 +25,8 @@ async function rollcall(command: string): Promise<string> {
   return program.output;
 }
 
-function splitEcho({ members }: TestCluster): Promise<string> {
-  return rollcall(`--token admin --server ${members[0]!.clientUrl} split echo v2=5`);
+function splitEcho({ members }: TestCluster, shares = "v2=5"): Promise<string> {
+  return rollcall(`--token admin --server ${members[0]!.clientUrl} split echo ${shares}`);
 }
 
 /** Makes one call after the other until the test ends. The providers count those that arrive. */
@@ -40,6 +40,28 @@ function keepCalling(call: () => Promise<Response>): void {
   };
   const running = loop();
   onTestFinished(() => (ended.abort(), running));
+}
+
+/** Registers a provider for each version. Returns a list that gets the version of each call that arrives. */
+async function startFleet(
+  cluster: TestCluster,
+  versions: readonly string[],
+  zone?: string,
+  start: typeof provide | typeof startProvider = startProvider,
+): Promise<readonly string[]> {
+  const called: string[] = [];
+  for (const version of versions) {
+    const { port } = await start(version, () => (called.push(version), 200));
+    const instance = { host: "127.0.0.1", port, version, zone, ttlMs: 600_000 };
+    await cluster.request(cluster.member("n1"), "PUT", `/v1/services/echo/instances/a${port}`, instance);
+  }
+  return called;
+}
+
+async function nextCallsToV2(called: readonly string[]): Promise<number> {
+  const from = called.length;
+  await waitFor(() => called.length >= from + callsCounted, { what: "all calls", withinMs: 300_000 });
+  return called.slice(from, from + callsCounted).filter((version) => version === "v2").length;
 }
 
 interface Consumer {
@@ -130,29 +152,81 @@ for (const { name, protocol, cacheMs = 0, ignoresWeights, start } of consumers)
       tokens: { consumer: { read: ["services", "configurations:greeting"], write: ["services:shop"] } },
     });
     const { cluster } = servers;
-    const called: string[] = [];
-    for (const [i, version] of fleet.entries()) {
-      const count = (): number => (called.push(version), 200);
-      const { port } = await (protocol === "xds" ? provide : startProvider)(version, count);
-      const instance = { host: "127.0.0.1", port, version, ttlMs: 600_000 };
-      await cluster.request(cluster.member("n1"), "PUT", `/v1/services/echo/instances/a${i}`, instance);
-    }
+    const called = await startFleet(cluster, fleet, undefined, protocol === "xds" ? provide : startProvider);
     await start(context, servers);
     await waitFor(() => called.includes("v2"), { what: "the consumer calls v2", withinMs: 120_000 });
 
     const printed = await splitEcho(cluster);
     await sleep(cacheMs + 3_000);
-    const from = called.length;
-    await waitFor(() => called.length >= from + callsCounted, { what: "all calls", withinMs: 300_000 });
-    const toV2 = called.slice(from, from + callsCounted).filter((version) => version === "v2").length;
+    const toV2 = await nextCallsToV2(called);
     const isNamed = printed.includes(`127.0.0.1 (${protocol}`);
     console.log(`${name}: v2 got ${toV2} of ${callsCounted} calls. Named by \`split\`: ${isNamed}`);
 
     const target = ignoresWeights ? 20 : 5;
     expect(Math.abs((100 * toV2) / callsCounted - target)).toBeLessThanOrEqual(1);
-    expect(isNamed, printed).toBe(protocol !== "xds");
+    expect(isNamed, printed).toBe(protocol === "nacos" || protocol === "dns");
     expect(printed.includes("80% to v1, 20% to v2"), printed).toBe(isNamed);
   });
+
+/** A version without a share has the weight 1 beside 255. The first calls after a change may still follow the old split. */
+async function expectRollout(
+  cluster: TestCluster,
+  called: readonly string[],
+  canaryPercent = 5,
+): Promise<void> {
+  for (const [shares, percent] of [
+    ["v2=5", canaryPercent],
+    ["v2=100", 98.5],
+    ["v2=0", 0.1],
+  ] as const) {
+    await splitEcho(cluster, shares);
+    const isFollowed = async (): Promise<boolean> => {
+      const toV2 = await nextCallsToV2(called);
+      console.log(`${shares}: v2 got ${toV2} of ${callsCounted} calls`);
+      return Math.abs((100 * toV2) / callsCounted - percent) <= 0.75;
+    };
+    expect((await isFollowed()) || (await isFollowed()), shares).toBe(true);
+  }
+}
+
+test("consul-template 0.41.1 takes nginx through a rollout and back", async (context) => {
+  needs(context, "nginx");
+  const command = build(context, "consul/template");
+  const { cluster, balancer } = await startServers("consul-listen");
+  const called = await startFleet(cluster, fleet);
+  const [port] = await freePorts(1);
+  const { folder } = cluster;
+  writeFileSync(
+    join(folder, "nginx.tpl"),
+    `daemon off; pid nginx.pid; events {}
+    http {
+      access_log off;
+      ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`).join(" ")}
+      upstream echo { {{range service "echo"}} server {{.Address}}:{{.Port}} weight={{.Weights.Passing}}; {{end}} }
+      server { listen 127.0.0.1:${port}; location / { proxy_pass http://echo; } }
+    }`,
+  );
+  const template = startAs(
+    "consumer",
+    `${command} -consul-addr ${balancer} -template ${folder}/nginx.tpl:${folder}/nginx.conf -exec-reload-signal SIGHUP -exec 'exec nginx -e stderr -p ${folder} -c nginx.conf'`,
+  );
+  // nginx is in a process group of its own, and consul-template stops it at this signal.
+  onTestFinished(() => (template.signal("SIGINT"), template.ended().then(() => {})));
+  keepCalling(() => fetch(`http://127.0.0.1:${port}`));
+  await expectRollout(cluster, called);
+  expect(template.output).not.toContain("[emerg]");
+});
+
+test("Nacos' client for Java 3.2.1 follows a rollout in one cluster, and keeps calling a cluster without v2", async (context) => {
+  const command = build(context, "nacos/java");
+  const { cluster, addresses } = await startServers("nacos-listen");
+  const [east, west] = [await startFleet(cluster, fleet, "east"), await startFleet(cluster, ["v1"], "west")];
+  for (const name of ["east", "west"])
+    startAs("consumer", `CLUSTER=${name} ${command} balance ${addresses.join(",")}`);
+  // It reads the list of both clusters, in which east has four fifths of the 95 % for v1.
+  await expectRollout(cluster, east, (100 * 5) / (5 + 76));
+  expect(await nextCallsToV2(west)).toBe(0);
+});
 
 test.for([
   ["nacos", "with-metadata"],

@@ -301,7 +301,8 @@ test.each(["consul", "nacos"])(
       url: `${protocol}://127.0.0.1:${protocol === "consul" ? new URL(consulUrl).port : httpPort}`,
     });
     const copies = async () => (await context.registry.discover("web")).instances;
-    await pollFor(10_000, async () => weightsOf(await copies())).toEqual([1, 1, 1, 6]);
+    await pollFor(10_000, copies).toHaveLength(4);
+    expect(weightsOf(await copies())).toEqual([1, 1, 1, 6]);
   },
 );
 

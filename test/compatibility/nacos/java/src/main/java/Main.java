@@ -23,7 +23,18 @@ public class Main {
     settings.put("password", System.getenv("TOKEN"));
     NamingService registry = NacosFactory.createNamingService(settings);
     if (arguments[0].equals("provide")) provide(arguments[1], registry);
+    else if (arguments[0].equals("balance")) balance(System.getenv("CLUSTER"), registry);
     else consume(registry);
+  }
+
+  /** It ends with an exception if the cluster has no instance to call. */
+  static void balance(String cluster, NamingService registry) throws Exception {
+    while (true) {
+      Instance instance = registry.selectOneHealthyInstance(SERVICE, List.of(cluster));
+      try (var body = URI.create("http://" + instance.toInetAddr()).toURL().openStream()) {
+        body.readAllBytes();
+      }
+    }
   }
 
   static void provide(String name, NamingService registry) throws Exception {
