@@ -8,7 +8,7 @@ import { isZero } from "./go-values.ts";
 /** Options for a JSON body. Consul ignores its media type. */
 export const lenientBody = {
   mediaTypes: [],
-  parse: (text: string) => parseForeignJson(text, undefined, bodyCounts),
+  parse: (text: string) => parseForeignJson(text, { limits: bodyCounts }),
 };
 
 /** An object as Consul reads it: `ServiceID`, `serviceid` and `service_id` are the same field. Others are ignored. */

@@ -5,7 +5,7 @@ import { givenMetadata } from "../../base/lib/reserved.ts";
 import { withoutBrackets } from "../../base/lib/host-and-port.ts";
 import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
-import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
+import { numbersAsText, parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { oneOf } from "../../serving/input/schema-parts.ts";
 import { endpointsOf, isEndpoint, storedEndpoints, usualEndpoint } from "../common/endpoints-of.ts";
@@ -39,7 +39,9 @@ export function declarationIn(fields: URLSearchParams): Declaration {
   }
   const place = { host: withoutBrackets(host), port: Number(digits) };
   const endpoints = addresses.join(" ");
-  const own = Object.entries((metadata && parseWith(metadataField, parseForeignJson(metadata))) || {});
+  const own = Object.entries(
+    (metadata && parseWith(metadataField, parseForeignJson(metadata, numbersAsText))) || {},
+  );
   return toDeclaration(
     parseWith(registration, {
       ...place,

@@ -19,7 +19,7 @@ const text = /^/;
 const flag = /^(?:true|false)$/;
 /** Java's clients drop the whole list if one number overflows. */
 const int = /^-?(?:\d{1,9}|1\d{9})$/;
-const long = /^-?\d{1,18}$/;
+const long = /^-?[1-8]?\d{1,18}$/;
 
 /** The valid values of each field. */
 export const fieldPatterns = {

@@ -5,7 +5,7 @@ import { hasAtMost } from "../../base/lib/characters.ts";
 import { withoutBrackets } from "../../base/lib/host-and-port.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import type { Declaration, InstanceStatus } from "../../state/registry/model.ts";
-import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
+import { numbersAsText, parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { withPrefix, withReservedKeysMoved } from "../common/private-metadata.ts";
 import { fieldPatterns, impliedId, metadataFor, prefixes, type Field, type Fields } from "./fields.ts";
@@ -13,7 +13,7 @@ import { statusFrom } from "./statuses.ts";
 import { readXml } from "./xml.ts";
 
 /** Clients write numbers and booleans with and without quotes. */
-const plain = z.union([z.string(), z.number(), z.boolean()]).transform(String);
+const plain = z.union([z.string(), z.boolean()]).transform(String);
 const text = plain.nullish().transform((value) => value ?? undefined);
 
 /** Go's clients write every field. One that is not set is null in JSON, and an empty element in XML. */
@@ -23,19 +23,27 @@ function orUnset<Schema extends z.ZodType>(schema: Schema) {
   return z.preprocess((value) => (isUnset(value) ? undefined : value), schema.optional());
 }
 
-function field(name: Field, rule: string) {
+function field(name: Field, rule: string, respell = (value: string) => value) {
   return orUnset(
     plain.pipe(
       z
         .string()
         .trim()
+        .overwrite(respell)
         .regex(fieldPatterns[name], { error: `must be ${rule}` }),
     ),
   );
 }
 
-const integer = field("countryId", "an integer");
-const flag = field("portEnabled", "true or false");
+/** `80.0` and `8e1` are 80. */
+function plainNumber(value: string): string {
+  return /^-?\d+[.e]/i.test(value) ? String(Number(value)) : value;
+}
+
+const integer = field("countryId", "an integer", plainNumber);
+const flag = field("portEnabled", "true or false", (value) =>
+  value === "0" || value === "1" ? String(value === "1") : value,
+);
 
 /** `8080`, or `{"$": 8080, "@enabled": "true"}`. */
 const port = orUnset(
@@ -68,7 +76,7 @@ const body = z.object({
     vipAddress: text,
     secureVipAddress: text,
     countryId: integer,
-    lastDirtyTimestamp: field("lastDirtyTimestamp", "an integer"),
+    lastDirtyTimestamp: field("lastDirtyTimestamp", "an integer", plainNumber),
     status: text,
     overriddenStatus: text,
     overriddenstatus: text,
@@ -95,7 +103,7 @@ export interface PostedInstance {
 export function readInstance(content: string, service: string): PostedInstance {
   const { instance } = parseWith(
     body,
-    content.trimStart().startsWith("<") ? readXml(content) : parseForeignJson(content),
+    content.trimStart().startsWith("<") ? readXml(content) : parseForeignJson(content, numbersAsText),
   );
   const fields = fieldsIn(instance);
   const amazon = fields.dataCenter === "Amazon" ? (instance.dataCenterInfo?.metadata ?? []) : [];

@@ -5,7 +5,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { effective, type Instance, type InstanceKey } from "../../state/registry/model.ts";
-import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
+import { numbersAsText, parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { filterInSteps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { absent, failure, longSuccess, placeIn, success, type NacosCall } from "./http-call.ts";
@@ -39,16 +39,11 @@ export function metadataIn(parameters: Parameters): Record<string, string> | und
   if (given === "" || given === "null") return undefined;
   const schema = z.object({ metadata: givenMetadataSchema });
   if (given.startsWith("{"))
-    return parseWith(schema, { metadata: parseForeignJson(given, numberAsWritten) }).metadata;
+    return parseWith(schema, { metadata: parseForeignJson(given, numbersAsText) }).metadata;
   const pairs = given.split(",").map((pair) => pair.split("="));
   if (pairs.some((pair) => pair.length !== 2))
     throw invalidParameter("metadata", "must be a JSON object, or a=b,c=d");
   return parseWith(schema, { metadata: Object.fromEntries(pairs) as unknown }).metadata;
-}
-
-/** Keeps a version such as 1.10, and ids that are too long for a double. */
-function numberAsWritten(_: string, value: unknown, context?: { readonly source?: string }): unknown {
-  return typeof value === "number" ? (context?.source ?? value) : value;
 }
 
 function instanceIn(parameters: Parameters): GivenInstance {
@@ -197,7 +192,7 @@ const beatCodes = { ok: 10_200, notFound: 20_404 } as const;
 export async function beat(call: NacosCall): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const info = parameters.text("beat");
-  const given = info === "" ? null : parseWith(beatInfo, parseForeignJson(info, numberAsWritten));
+  const given = info === "" ? null : parseWith(beatInfo, parseForeignJson(info, numbersAsText));
   const key = keyAt(placeIn(call), given ?? addressIn(parameters));
   let instance = await keepAlive(call, key);
   // A full heartbeat is a registration too.

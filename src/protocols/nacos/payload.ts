@@ -38,7 +38,9 @@ export function typeOf({ metadata: described }: Payload): string {
 
 /** Throws `invalid_argument` if it is not JSON. */
 export function fieldsOf({ body: given }: Payload): unknown {
-  return parseForeignJson(Buffer.from(given?.value ?? []).toString());
+  return parseForeignJson(Buffer.from(given?.value ?? []).toString(), {
+    keepsText: (_number, _key, parentKey) => parentKey === "metadata",
+  });
 }
 
 /** Null if the client has not logged in. As over HTTP, it may send its password instead of an access token. */

@@ -3,7 +3,7 @@
 import type { z } from "zod";
 import { withWholeCharacters } from "../../base/lib/characters.ts";
 import { fieldErrors, invalidArgument } from "./invalid.ts";
-import { scanJson, type CountLimits } from "./json-scan.ts";
+import { scanJson, type JsonRules } from "./json-scan.ts";
 
 export const jsonDepthMax = 16;
 
@@ -14,18 +14,18 @@ export function parseWith<Schema extends z.ZodType>(schema: Schema, given: unkno
   throw invalidArgument(fieldErrors(parsed.error, given));
 }
 
-type Reviver = Parameters<typeof JSON.parse>[1];
+export const numbersAsText: JsonRules = { keepsText: () => true };
 
 /** Parses within the bounds on nesting, keys and values. Throws `invalid_argument`. */
-export function parseJson(text: string, revive?: Reviver, limits?: CountLimits): unknown {
-  const { excess, badKey } = scanJson(text, jsonDepthMax, limits);
+export function parseJson(text: string, rules?: JsonRules): unknown {
+  const { excess, badKey, quoted = text } = scanJson(text, jsonDepthMax, rules);
   if (excess === "depth")
     throw invalidArgument([{ pointer: "", detail: `is nested more than ${jsonDepthMax} levels deep` }]);
   if (excess !== null)
-    throw invalidArgument([{ pointer: "", detail: `has more than ${limits?.[excess]} ${excess}` }]);
+    throw invalidArgument([{ pointer: "", detail: `has more than ${rules?.limits?.[excess]} ${excess}` }]);
   let value: unknown;
   try {
-    value = JSON.parse(text, revive);
+    value = JSON.parse(quoted);
   } catch (error) {
     // JSON.parse throws only syntax errors. Their message quotes the place, where it may cut a character in
     // half.
@@ -37,8 +37,8 @@ export function parseJson(text: string, revive?: Reviver, limits?: CountLimits):
 }
 
 /** The same for other registries' protocols, whose servers accept half a character. */
-export function parseForeignJson(text: string, revive?: Reviver, limits?: CountLimits): unknown {
-  return parseJson(withWholeCharacters(text), revive, limits);
+export function parseForeignJson(text: string, rules?: JsonRules): unknown {
+  return parseJson(withWholeCharacters(text), rules);
 }
 
 /** For stored texts: undefined unless the text is JSON of this schema. */

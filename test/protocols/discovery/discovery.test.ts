@@ -162,3 +162,9 @@ test("a client that remembers the nanoseconds of the original server gets the li
   await register("a");
   expect((await read("polls?appid=web&latest_timestamp=1797526069921000000")).code).toBe(0);
 });
+
+test("a number in the metadata keeps its text", async () => {
+  const { post, get } = await serveDiscovery();
+  await post("register", `${place}&addrs=10.0.0.7:8000&metadata={"build":1.10}`);
+  expect((await get("/v1/services/web/instances")).json.instances[0].metadata.build).toBe("1.10");
+});

@@ -378,3 +378,10 @@ test("the time of lists does not go back with the wall clock", async () => {
   member.advance(1);
   expect(await time()).toBeGreaterThan(before);
 });
+
+test("a number in the metadata keeps its text over gRPC", async () => {
+  const { connect, detail } = await serveWeb();
+  const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
+  await provide(connect(), { weight: rawJSON("2.0"), metadata: { version: rawJSON("1.10") } });
+  expect(await detail()).toMatchObject({ weight: 2, metadata: { version: "1.10" } });
+});

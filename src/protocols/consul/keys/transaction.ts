@@ -4,6 +4,7 @@ import { z } from "zod";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { bodySizes, readBytes } from "../../../serving/listeners/http/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
+import type { JsonRules } from "../../../serving/input/json-scan.ts";
 import { inTurns, restOfWriteInTurns } from "../../../serving/long-work.ts";
 import type { ConsulCall } from "../call.ts";
 import { bodyCounts } from "../definition-fields.ts";
@@ -16,6 +17,8 @@ import { isFlags } from "./store.ts";
 /** As in Consul. */
 const operationsMax = 128;
 
+const jsonRules: JsonRules = { limits: bodyCounts, keepsText: (_, key) => /^flags$/i.test(String(key)) };
+
 const operations = z
   .array(
     fields({
@@ -25,7 +28,7 @@ const operations = z
           Key: z.string(),
           Value: textField,
           Flags: z.string().refine(isFlags, "must be a whole number of 64 bits").nullish(),
-          Index: z.int().min(0).nullish(),
+          Index: z.number().min(0).refine(Number.isInteger, "must be a whole number").nullish(),
           Session: textField,
         },
         "must be there, because transactions here change only keys",
@@ -36,7 +39,7 @@ const operations = z
 
 export async function transact(call: ConsulCall): Promise<HttpResponse> {
   const limits = { bytesMax: bodySizes.bulkBytesMax, ...call.bodyLimits };
-  const body = parseForeignJson((await readBytes(call.exchange, limits)).toString(), keepFlags, bodyCounts);
+  const body = parseForeignJson((await readBytes(call.exchange, limits)).toString(), jsonRules);
   const changes = parseWith(operations, body).map(({ KV }): Change => ({
     verb: KV.Verb,
     name: Buffer.from(KV.Key).toString("latin1"),
@@ -51,12 +54,6 @@ export async function transact(call: ConsulCall): Promise<HttpResponse> {
     return json(409, { Results: null, Errors });
   }
   const Results = shown.values().flatMap((entries) => entries.map((entry) => ({ KV: entryJson(entry) })));
-  const result = { Results, Errors: null };
+  const result = { Results, Errors: null, ...(!hasWritten && { KnownLeader: true }) };
   return longJson(call, 200, result, {}, hasWritten ? restOfWriteInTurns : inTurns);
-}
-
-/** A number in JavaScript has only 53 bits. `source` is the text of the value. */
-function keepFlags(key: string, value: unknown, ...context: readonly unknown[]): unknown {
-  const [{ source } = {}] = context as readonly { readonly source?: string }[];
-  return key.toLowerCase() === "flags" ? (source ?? value) : value;
 }

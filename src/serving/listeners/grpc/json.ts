@@ -3,7 +3,7 @@
  * which etcd has built in: https://grpc-ecosystem.github.io/grpc-gateway/
  */
 
-import type { ServerResponse } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import { json, type HttpResponse } from "../http/response.ts";
 import type { Route, HttpCall } from "../http/endpoint.ts";
 import type { Exchange } from "../http/exchange.ts";
@@ -25,7 +25,7 @@ const requestsMax = 10_000;
 
 export function jsonRoute(protocol: GrpcProtocol, path: string, method: Method): Route {
   const refusal = (thrown: unknown, { request }: Exchange): HttpResponse => {
-    const { isBug, httpStatus, code, message } = errorOf(protocol, thrown, request.headers);
+    const { isBug, httpStatus, code, message } = errorOf(protocol, thrown, metadataOf(request));
     if (isBug) throw thrown;
     // Newer releases of etcd have the text in `message` only.
     return json(httpStatus, { error: message, message, code });
@@ -35,10 +35,22 @@ export function jsonRoute(protocol: GrpcProtocol, path: string, method: Method):
     path,
     policy: method.policy,
     kind: method.kind === "unary" ? "write" : "watch",
-    tokenOf: ({ headers }) => protocol.tokenOf?.(headers),
+    tokenOf: (request) => protocol.tokenOf?.(metadataOf(request)),
     refusal,
     handle: (call) =>
       handle(protocol, method, call).catch((thrown: unknown) => refusal(thrown, call.exchange)),
+  };
+}
+
+const metadataPrefix = "grpc-metadata-";
+
+/** The header `Grpc-Metadata-Token` is the metadata `token`. */
+function metadataOf({ headers }: IncomingMessage): IncomingHttpHeaders {
+  const prefixed = Object.keys(headers).filter((name) => name.startsWith(metadataPrefix));
+  if (prefixed.length === 0) return headers;
+  return {
+    ...Object.fromEntries(prefixed.map((name) => [name.slice(metadataPrefix.length), headers[name]])),
+    ...headers,
   };
 }
 
@@ -52,7 +64,7 @@ async function handle(
   const ended = Promise.withResolvers<never>();
   let end = (error: GrpcError): void => ended.reject(error);
   const incoming: IncomingCall = {
-    headers: request.headers,
+    headers: metadataOf(request),
     socket: request.socket,
     bodyMs: server.bodyMs,
     end: (error) => end(error),
@@ -101,8 +113,13 @@ function jsonValuesIn(body: string): readonly string[] {
   return rest === "" && texts.length > 0 ? texts : [...texts, rest];
 }
 
+/** A double holds every integer of up to 15 digits. */
+function isLongInteger(number: string): boolean {
+  return number.length > 15 && /^-?\d+(?:\.0+)?$/.test(number);
+}
+
 function decode<Value>(type: Message<Value>, body: string): Value {
-  const value = body === "" ? {} : parseForeignJson(body);
+  const value = body === "" ? {} : parseForeignJson(body, { keepsText: isLongInteger });
   try {
     return type.fromJson(value);
   } catch (error) {
