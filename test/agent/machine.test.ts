@@ -434,3 +434,13 @@ test("a running agent only warns of a near miss, and of a 64th check of the node
   ]);
   expect(await put("reload")).toBe(200);
 });
+
+test("a path with a doubled slash is served by the agent, with the same rights", async () => {
+  const { put, ask } = await start();
+  for (const ID of ["a/b", "a//b"]) expect(await put("service//register", "web", { ...web, ID })).toBe(200);
+  expect(await put("/maintenance?enable=true", "web")).toBe(403);
+  expect(await put("service/deregister//a/b", "pay")).toBe(403);
+  expect(await put("/service/deregister/a//b", "web")).toBe(200);
+  expect(await put("check/pass//service:a/b", "web")).toBe(200);
+  expect(Object.keys(JSON.parse((await ask("GET", "/services")).body))).toEqual(["a/b"]);
+});

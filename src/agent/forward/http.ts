@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { nodeHeader } from "../../base/lib/agent-protocol.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { HostAndPort } from "../../base/lib/host-and-port.ts";
+import { withSingleSlashes } from "../../base/lib/slashes.ts";
 import { within } from "../../cluster/runtime/node-runtime.ts";
 import { tokenIn } from "../../base/net/authorization.ts";
 import { Connections } from "../../base/net/connections.ts";
@@ -138,7 +139,7 @@ export class HttpFront {
     if (!path.startsWith("/")) return text(400, "The path must begin with a slash.");
     const query = new URLSearchParams(url.slice(path.length));
     const shown =
-      String(headers["x-consul-token"] ?? query.get("token") ?? "").trim() || tokenIn(headers.authorization);
+      String(headers["x-consul-token"] || query.get("token") || "").trim() || tokenIn(headers.authorization);
     if (/[^ -~]/.test(shown ?? ""))
       return text(403, "The token has a character that is not printable ASCII.");
     refuseBrowsers(request, shown !== null);
@@ -168,7 +169,7 @@ export class HttpFront {
       token,
       headers: { ...passed, [nodeHeader]: encodeURIComponent(nodeName) },
       ...(body.length > 0 && { body }),
-      isRepeatable: isRead(method) || (path === "/v1/txn" && onlyReads(body)),
+      isRepeatable: isRead(method) || (withSingleSlashes(path) === "/v1/txn" && onlyReads(body)),
       signal,
     });
   }

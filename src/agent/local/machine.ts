@@ -10,6 +10,7 @@ import { every } from "../../cluster/runtime/wake-ups.ts";
 import { allServices } from "../../serving/rights.ts";
 import type { Settings } from "../files/contract.ts";
 import { readInSteps, type Configuration } from "../files/folder.ts";
+import { nameWithSingleSlashes, restAfter, withSingleSlashes } from "../../base/lib/slashes.ts";
 import { pathOf } from "../files/settings.ts";
 import { Fault } from "../files/tree.ts";
 import type { Members } from "../forward/contract.ts";
@@ -125,9 +126,17 @@ export class Machine {
     return this.#leave.promise;
   }
 
+  /** As at a member, a doubled slash counts as one unless the name is registered with it. */
+  #meantId(written: string): string {
+    const { services, checks } = this.state;
+    const single = nameWithSingleSlashes(written);
+    if (single === written || services.has(written) || checks.has(written)) return written;
+    return [...services.values()].some(({ body }) => body.Name === written) ? written : single;
+  }
+
   /** Null for a request that is for the members. */
   async handle(request: LocalRequest, uplink: LocalUplink): Promise<LocalResponse | null> {
-    const rest = /^\/v1\/agent\/(.*)/s.exec(request.path)?.[1];
+    const rest = /^\/v1\/agent\/(.*)/s.exec(withSingleSlashes(request.path))?.[1];
     if (rest === undefined) return null;
     const route = this.#routes.find(([, path]) =>
       path.endsWith("/") ? rest.startsWith(path) : rest === path || rest === `${path}/`,
@@ -147,7 +156,7 @@ export class Machine {
       const datacenter = this.#tokens.known(request.token)?.response.datacenter ?? "";
       const response = await handle({
         ...request,
-        id: unescape(rest.slice(path.length)),
+        id: path.endsWith("/") ? this.#meantId(unescape(restAfter(`/v1/agent/${path}`, request.path))) : "",
         rights,
         state: this.state,
         tokens: this.#tokens,

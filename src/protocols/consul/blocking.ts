@@ -125,6 +125,7 @@ async function encoded(
   const key = JSON.stringify([
     "consul",
     path,
+    call.names,
     call.datacenter,
     namespace,
     parameters,

@@ -26,6 +26,7 @@ import { nothing } from "./blocking.ts";
 import { consulRoute, type ConsulCall } from "./call.ts";
 import { transact } from "./keys/transaction.ts";
 import { loginRoutes, noAcls } from "./logins.ts";
+import { withMeantName } from "./path-names.ts";
 import { withoutToken } from "./without-token.ts";
 
 type Entry = readonly [method: Method, path: string, policy: Policy, handle: Handler<ConsulCall>];
@@ -108,6 +109,7 @@ const entries: readonly Entry[] = [
   ["GET", "event/list", readKeys, events.listEvents],
 
   ["GET", "kv/{key*}", readKeys, keys.readKeys],
+  ["GET", "kv", readKeys, keys.readKeys],
   ["PUT", "kv/{key*}", writeKeys, keys.putKey],
   ["DELETE", "kv/{key*}", keepKeys, keys.deleteKey],
   ["PUT", "txn", transactKeys, transact],
@@ -147,7 +149,7 @@ const refusals = Object.entries(missing).flatMap(([path, refuse]) =>
 /** `datacenter`: the name that clients know the cluster by. */
 export function consulRoutes(datacenter: string): readonly Route[] {
   const api = [...entries, ...refusals].map(([method, path, policy, given]) => {
-    const handle = onAgentNode(method, path, given);
+    const handle = onAgentNode(method, path, withMeantName(path, given));
     const served = method === "GET" ? withoutToken(path, policy, handle) : ([policy, handle] as const);
     return consulRoute(method, `/v1/${path}`, ...served, datacenter);
   });

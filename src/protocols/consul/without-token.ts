@@ -37,7 +37,7 @@ const emptyLists = new Map<string, object | null>([
   ["session/node/{node}", []],
 ]);
 
-const keysPath = "kv/{key*}";
+const keysPaths = new Set(["kv/{key*}", "kv"]);
 
 /** A blocking query for an empty list ends this soon, so that its client notices new grants. Milliseconds. */
 const waitMsMax = 10_000;
@@ -49,11 +49,11 @@ export function withoutToken(
   handle: Handler<ConsulCall>,
 ): readonly [Policy, Handler<ConsulCall>] {
   if (facts.has(path)) return [{ ...policy, tokenless: "unrecorded" }, handle];
-  if (!emptyLists.has(path) && path !== keysPath) return [policy, handle];
+  if (!emptyLists.has(path) && !keysPaths.has(path)) return [policy, handle];
   // Spring's health indicator asks for it. A program that discovers services also asks for their instances.
   const tokenless = path === "catalog/services" ? "unrecorded" : "recorded";
   const filtered = async (call: ConsulCall): Promise<HttpResponse> => {
-    const isList = path !== keysPath || hasFlag(call, "recurse") || hasFlag(call, "keys");
+    const isList = !keysPaths.has(path) || hasFlag(call, "recurse") || hasFlag(call, "keys");
     const { name, rights } = call.caller;
     if (name !== anonymousName || !isList) return handle(call);
     try {
@@ -73,6 +73,6 @@ async function emptyList(call: ConsulCall, path: string): Promise<HttpResponse> 
   if (seenRevision(call) === 0)
     await waitFor(call.caller, { awaited: [], waitMs: Math.min(waitMsOf(call), waitMsMax) });
   const headers = queryHeaders(call, 0);
-  if (path === keysPath) return { kind: "whole", status: 404, headers, content: null };
+  if (keysPaths.has(path)) return { kind: "whole", status: 404, headers, content: null };
   return json(200, emptyLists.get(path) as object, headers);
 }

@@ -430,3 +430,33 @@ test.for([
   const change = async () => (await fetch(`${url}/eureka/apps/WEB/a/status?value=DOWN`, init)).status;
   expect([await change(), await change(), await change(), await change()]).toEqual([200, 200, 200, 429]);
 });
+
+test("a number in place of a string keeps its text", async () => {
+  const { send, read } = await serveEureka();
+  const metadata = '{"version": 1.10, "port": 2.0, "id": 1234567890123456789}';
+  await send(
+    "POST",
+    "/apps/WEB",
+    `{"instance": {"instanceId": 1.0, "hostName": "a", "port": {"$": 80.0}, "metadata": ${metadata}}}`,
+  );
+  expect((await read("/apps/WEB/1.0")).instance).toMatchObject({
+    port: { $: 80 },
+    metadata: { version: "1.10", port: "2.0", id: "1234567890123456789" },
+  });
+});
+
+test("Eureka's paths may have doubled slashes, unlike our own at the same port", async () => {
+  const { url } = await serveEureka();
+  expect((await fetch(`${url}//eureka//apps`)).status).toBe(200);
+  expect((await fetch(`${url}//v1/services`)).status).toBe(404);
+});
+
+test("an integer may end in .0, a flag may be a number, and a timestamp may be in nanoseconds", async () => {
+  const { send, read } = await serveEureka();
+  const fields = '"securePort": {"$": "443.0", "@enabled": 1}, "lastDirtyTimestamp": 1797526069921000001';
+  await send("POST", "/apps/WEB", `{"instance": {"hostName": "a", ${fields}}}`);
+  expect((await read("/apps/WEB/a")).instance).toMatchObject({
+    securePort: { $: 443, "@enabled": "true" },
+    lastDirtyTimestamp: "1797526069921000001",
+  });
+});

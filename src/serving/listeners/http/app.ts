@@ -32,7 +32,7 @@ import { refuseForeignPages, refuseUnknownHosts, browserOf } from "./browsers.ts
 import type { Pipelining } from "./connections/pipelining.ts";
 import type { Route } from "./endpoint.ts";
 import { requestIdOf, type Exchange } from "./exchange.ts";
-import { checkPath, endpointAt, type PathMatch, type FindPath } from "./routing.ts";
+import { checkPath, endpointAt, gatewayTarget, type PathMatch, type FindPath } from "./routing.ts";
 import { invalidArgument } from "../../input/invalid.ts";
 import { toRollcallError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
@@ -44,6 +44,7 @@ export interface Port {
   /** The metrics label for requests whose route names no protocol. */
   readonly protocol: string;
   readonly find: FindPath;
+  readonly isGateway: (route: Route) => boolean;
   readonly hasDocs: boolean;
   readonly connections: Connections;
   readonly backpressure: Backpressure;
@@ -58,6 +59,7 @@ const lastReadMs = 500;
 
 export function serveRequest(port: Port, request: IncomingMessage, response: ServerResponse): void {
   const { server, connections } = port;
+  if (request.url?.includes("//") === true) request.url = gatewayTarget(request, port.find, port.isGateway);
   const match = port.find(request);
   const policy = policyOf(request, match);
   connections.requested(request.socket, response, policy.priority === "high" && request.method !== "GET");

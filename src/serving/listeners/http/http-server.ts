@@ -140,8 +140,9 @@ export function createHttpServer(core: MemberCore, options: HttpServerOptions): 
   const serverFor = (protocol: string, endpoints: readonly Route[]): ProtocolServer => {
     const hasDocs = endpoints.some(({ path }) => path === "/docs");
     const find = routing(endpoints);
+    const isGateway = (route: Route): boolean => (route.protocol ?? protocol) !== nativeProtocol;
     return http1Server(
-      { server: state, protocol, find, hasDocs, connections, backpressure, pipelining },
+      { server: state, protocol, find, isGateway, hasDocs, connections, backpressure, pipelining },
       timeouts,
     );
   };

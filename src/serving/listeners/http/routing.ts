@@ -2,7 +2,9 @@
 
 import type { IncomingMessage } from "node:http";
 import { Router, type Request, type Response } from "express";
+import { nodeHeader } from "../../../base/lib/agent-protocol.ts";
 import { memoize } from "../../../base/lib/memoize.ts";
+import { restAfter, withSingleSlashes } from "../../../base/lib/slashes.ts";
 import type { PathNames, Route } from "./endpoint.ts";
 import { invalidArgument } from "../../input/invalid.ts";
 
@@ -38,6 +40,25 @@ export function routing(endpoints: readonly Route[]): FindPath {
   // Clients ask for the same again and again, but what they register is new each time.
   const rememberedMatchOf = memoize(matchOf);
   return ({ method, url = "" }) => (method === "PUT" ? matchOf(url) : rememberedMatchOf(url));
+}
+
+/**
+ * Other registries read several slashes in a row as one. Returns the target with single slashes, if that leads to a
+ * gateway. A name with a star keeps its slashes, because only its gateway knows whether they belong to it.
+ */
+export function gatewayTarget(
+  { url: target = "", headers }: IncomingMessage,
+  find: FindPath,
+  isGateway: (route: Route) => boolean,
+): string {
+  const [path = ""] = target.split("?", 1);
+  const single = withSingleSlashes(path);
+  // An agent guards these paths itself. An older one forwards them unchecked if they have a doubled slash.
+  if (nodeHeader in headers && single.startsWith("/v1/agent/")) return target;
+  const match = single === path ? null : find({ url: single });
+  if (match === null || !match.endpoints.every(isGateway)) return target;
+  const prefix = /^([^{]*)\{\w+\*\}$/.exec(match.path)?.[1];
+  return (prefix === undefined ? single : prefix + restAfter(prefix, path)) + target.slice(path.length);
 }
 
 /** The endpoint for a method. HEAD asks for what GET would give. */
