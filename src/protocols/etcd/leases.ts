@@ -71,7 +71,7 @@ export async function timeToLive(
 ): Promise<Sendable<LeaseTimeToLiveResponse>> {
   await call.caller.read({ consistency: "linearizable" });
   const { caller } = call;
-  const lease = caller.view.lease(nameOf(id));
+  const lease = id === 0n ? null : caller.view.lease(nameOf(id));
   const response = { header: headerOf(caller), id };
   if (lease === null) return { ...response, ttl: -1 };
   return {

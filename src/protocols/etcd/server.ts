@@ -1,6 +1,7 @@
 /** The port for clients of etcd. */
 
 import type { IncomingHttpHeaders } from "node:http";
+import { tokenIn } from "../../base/net/authorization.ts";
 import type { Route } from "../../serving/listeners/http/endpoint.ts";
 import type { ProtocolServer } from "../../serving/listeners/acceptor.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
@@ -24,6 +25,6 @@ export function etcdServer(shared: SharedServer, monitoring: readonly Route[]): 
 
 /** From `Authenticate`. In JSON's requests it is all that `authorization` says. */
 function tokenOf({ token, authorization }: IncomingHttpHeaders): string | undefined {
-  if (typeof token === "string") return token;
-  return /^(?:Basic|Bearer)\s/i.test(authorization ?? "") ? undefined : authorization;
+  const shown = typeof token === "string" ? token : authorization;
+  return /^(?:Basic|Bearer)\s/i.test(shown ?? "") ? (tokenIn(shown) ?? undefined) : shown;
 }

@@ -8,6 +8,7 @@ import { etcdServer } from "../../../src/protocols/etcd/server.ts";
 import { monitoringRoutes } from "../../../src/protocols/native/endpoints.ts";
 import { unknownStaleMs } from "../../../src/serving/member.ts";
 import { serve, until, type Served, type ServeOptions } from "../native/harness.ts";
+import { aToken } from "../../guarantees/world.ts";
 import { EtcdClient } from "../../support/etcd-client.ts";
 import { restart, restLong } from "../../support/long-rest.ts";
 
@@ -594,4 +595,42 @@ test("a transaction that reads one long key again and again is refused, also wit
   expect((await post("/v3/kv/txn", { success: [read, read] })).json.responses).toHaveLength(2);
   const refused = await post("/v3/kv/txn", { success: Array.from({ length: 100 }, () => read) });
   expect(refused.json.message).toContain("larger than 32 MiB");
+});
+
+test("in JSON the id of a lease may be a number of 64 bits", async () => {
+  const { post } = await serveEtcd();
+  const ID = "2234567890123456001";
+  expect((await post("/v3/lease/grant", `{"ID": ${ID}, "TTL": 60.0}`)).json).toMatchObject({ ID, TTL: "60" });
+  expect((await post("/v3/kv/put", `{"key": "YQ==", "lease": ${ID}}`)).status).toBe(200);
+  expect((await post("/v3/lease/keepalive", `{"ID": ${ID}}`)).json.result.TTL).toBe("60");
+});
+
+test("a path may have doubled slashes", async () => {
+  const { get, post } = await serveEtcd();
+  expect((await get("//health")).status).toBe(200);
+  expect((await post("//v3/kv//range", { key: "YQ==" })).status).toBe(200);
+});
+
+test.each(["Grpc-Metadata-Token", "Grpc-Metadata-Authorization"])(
+  "the token may be in %s",
+  async (header) => {
+    const { etcdPort } = await serveEtcd({ tokens: [aToken("app")] });
+    const put = async (token: string) =>
+      replyOf(
+        await fetch(`http://127.0.0.1:${etcdPort}/v3/kv/put`, {
+          method: "POST",
+          headers: { [header]: token },
+          body: '{"key": "YQ=="}',
+        }),
+      );
+    for (const token of ["app", "Bearer app"]) expect((await put(token)).status).toBe(200);
+    expect((await put("wrong")).json.message).toBe("etcdserver: invalid auth token");
+  },
+);
+
+test("a quoted integer may end in .0, and the lease 0 counts as ended", async () => {
+  const { post } = await serveEtcd();
+  expect((await post("/v3/lease/grant", { TTL: "60.0" })).json.TTL).toBe("60");
+  expect((await post("/v3/lease/grant", { TTL: "60.5" })).status).toBe(400);
+  expect((await post("/v3/lease/timetolive", {})).json.TTL).toBe("-1");
 });

@@ -209,7 +209,8 @@ export const unsignedId: Kind<bigint> = { ...id, toJson: (value) => String(BigIn
 function wholeNumber(json: unknown): bigint {
   if (typeof json !== "number" && typeof json !== "string") throw new Error("not a number");
   // The length is checked first, because BigInt takes seconds for millions of digits.
-  const value = String(json).length <= 20 ? BigInt(json) : null;
+  const digits = typeof json === "string" ? json.replace(/(?<=\d)\.0+$/, "") : json;
+  const value = String(digits).length <= 20 ? BigInt(digits) : null;
   if (value === null || value < -(2n ** 63n) || value >= 2n ** 64n) throw new Error("not a 64-bit integer");
   return value;
 }
