@@ -84,7 +84,7 @@ export function consulRoute(
 }
 
 export function tokenOf({ headers, url = "" }: IncomingMessage): string {
-  return String(headers["x-consul-token"] ?? new URLSearchParams(queryOf(url)).get("token") ?? "");
+  return String(headers["x-consul-token"] || new URLSearchParams(queryOf(url)).get("token") || "");
 }
 
 /** The call in the namespace that its query or its body names, if one does. */

@@ -33,7 +33,10 @@ export const schemas = {
   status: z.enum(["", ...checkStatuses], { error: "must be passing, warning or critical" }).nullish(),
   headers: z.record(z.string(), textsField).nullish(),
   taggedAddresses: z.record(z.string(), taggedAddress).nullish(),
-  weights: fields({ Passing: numberField, Warning: numberField }).nullish(),
+  // Consul's catalog ignores weights without `Passing`. The weight 0 would take the instance out of use.
+  weights: fields({ Passing: z.int().nullish(), Warning: numberField })
+    .transform(({ Passing, Warning }) => (typeof Passing === "number" ? { Passing, Warning } : null))
+    .nullish(),
   locality: fields({ Region: textField, Zone: textField }).nullish(),
   arguments: otherCheck,
   shellScript: otherCheck,

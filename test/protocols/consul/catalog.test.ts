@@ -339,3 +339,15 @@ test("another instance's ipAddr does not move a service that is reached at the a
   expect((await consul.read("/health/service/db")).body[0].Node.Address).toBe("box");
   expect((await consul.read("/catalog/node/box")).body.Node.Address).toBe("box");
 });
+
+test("weights without Passing leave the instance in use", async () => {
+  const { put, read } = await serveConsul();
+  await put("/catalog/register", {
+    Node: "n",
+    Address: "10.0.0.1",
+    Service: { Service: "web", Weights: { Warning: 2 } },
+  });
+  expect((await read("/health/service/web?passing")).body).toMatchObject([
+    { Service: { Weights: { Passing: 1, Warning: 1 } } },
+  ]);
+});

@@ -357,3 +357,11 @@ test("a session ends when one of its checks fails, and cannot be created with a 
   expect((await released).json[0].Session).toBeUndefined();
   expect((await ask("GET", "/session/list")).json).toMatchObject([{ ID: other }]);
 });
+
+test("an index may have 64 bits, flags may be null, and a transaction that reads reports the leader", async () => {
+  const { ask } = await serveConsul();
+  const set = '[{"KV": {"Verb": "set", "Key": "a", "Flags": null, "Index": 1234567890123456789}}]';
+  expect((await ask("PUT", "/txn", set)).status).toBe(200);
+  expect((await ask("PUT", "/kv/a?cas=1234567890123456789")).json).toBe(false);
+  expect((await ask("PUT", "/txn", [{ KV: { Verb: "get", Key: "a" } }])).json.KnownLeader).toBe(true);
+});

@@ -151,3 +151,8 @@ test("a token sees the session of another only while it locks a key that the tok
   await ask("admin", `PUT /kv/a/leader?acquire=${ID}`, "");
   expect([await seenBy("a"), await seenBy("b")]).toEqual([1, 0]);
 });
+
+test("an empty header does not hide the token in the query", async () => {
+  const ask = await serveTeams();
+  expect((await ask("", "PUT /kv/a/x?token=a")).status).toBe(200);
+});

@@ -123,7 +123,7 @@ async function change(
   const flags = query.get("flags") ?? "0";
   const index = Number(query.get("cas") ?? 0);
   if (!isFlags(flags)) throw wrong("flags", "must be a whole number of 64 bits");
-  if (!Number.isSafeInteger(index) || index < 0) throw wrong("cas", "must be a whole number");
+  if (!Number.isInteger(index) || index < 0) throw wrong("cas", "must be a whole number");
   const defaults = {
     name,
     value: Buffer.alloc(0),
