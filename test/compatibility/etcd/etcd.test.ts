@@ -48,3 +48,11 @@ test("an election and a lock go to the next when the leader and its member are k
   one.signal("SIGKILL");
   await two.printed("two leads");
 });
+
+test("OpenStack's tooz 9.2.0 takes a lock and joins a group", async (context) => {
+  const command = build(context, "etcd/tooz");
+  const { balancer } = await startServers("etcd-listen", { withoutTokens: "tooz cannot log in to etcd" });
+  const program = new ShellProcess(`${command} ${balancer}`);
+  expect(await program.ended(), program.output).toBe(0);
+  expect(program.output).toContain("locked: True False\nhanded over: True True\nmembers: one two\n");
+});

@@ -85,9 +85,9 @@ export async function startZooKeeper(context: TestContext): Promise<OldRegistry>
   });
 }
 
-/** With the cache of its lists, which the link has to see through, but renewed sooner than after 30 s. */
+/** With the cache of its lists, which the link has to see through, but renewed sooner than after 30 s. 0: no cache. */
 export async function startEureka(context: TestContext, cachedMs = 2_000): Promise<OldRegistry> {
-  const cache = `-Deureka.server.use-read-only-response-cache=true -Deureka.server.response-cache-update-interval-ms=${cachedMs}`;
+  const cache = `-Deureka.server.use-read-only-response-cache=${cachedMs > 0} -Deureka.server.response-cache-update-interval-ms=${cachedMs}`;
   const command = build(context, "eureka/server").replace("java ", `java ${cache} `);
   const [port = 0] = await freePorts(1);
   return start(port, () => `${command} ${port}`, responds(port, "/eureka/apps", "apps__hashcode"));
