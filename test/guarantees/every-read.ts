@@ -227,9 +227,12 @@ function httpRead(route: Route, { session, nid }: Made): Read {
   // Our own endpoints refuse parameters that they do not know.
   const { query: known } = route as Partial<OwnEndpoint>;
   const subject = path.endsWith("/namespace/check") && { namespaceId: word };
-  const given = Object.entries({ ...parameters, nid, ...subject }).filter(
-    ([name]) => known === undefined || name in known,
-  );
+  const given = Object.entries({
+    ...parameters,
+    nid,
+    ...subject,
+    ...(path === "/v1/kv" && { keys: true }),
+  }).filter(([name]) => known === undefined || name in known);
   const query = given.map(([name, value]) => `${name}=${value}`).join("&");
   return { name: nameOf(route), protocol, send: (at) => send(at, "GET", `${filled}?${query}`) };
 }
