@@ -1,7 +1,13 @@
 /** The versions of a service: their health and their target share of the calls, and the dialogs that drain one or split the calls. */
 
 import { useState } from "preact/hooks";
-import { percentInWords, problemsOfSplit, sharesOf, type VersionShare } from "../api/diagnosis/split.ts";
+import {
+  leftoversInWords,
+  percentInWords,
+  problemsOfSplit,
+  sharesOf,
+  type VersionShare,
+} from "../api/diagnosis/split.ts";
 import type { InstanceJson } from "../api/types.ts";
 import { servicePath } from "../client/cluster/paths.ts";
 import { ActionDialog } from "./action-dialog.tsx";
@@ -49,7 +55,7 @@ export function Versions({ app, service }: Props) {
           <Row key={share.version} app={app} service={service} share={share} onDrain={setDrain} />
         ))}
       </ul>
-      {hasSplit && <Doubts doubts={doubts} />}
+      {hasSplit && <Doubts doubts={[...doubts, ...leftoversInWords(service, split, instances)]} />}
       {app.may("operate") && <button onClick={() => setSplitting(true)}>Split the calls</button>}
       {isSplitting && (
         <ActionDialog

@@ -444,3 +444,14 @@ test("a path with a doubled slash is served by the agent, with the same rights",
   expect(await put("check/pass//service:a/b", "web")).toBe(200);
   expect(Object.keys(JSON.parse((await ask("GET", "/services")).body))).toEqual(["a/b"]);
 });
+
+test("a service with the weight 0 is critical, and one with only a warning weight passes", async () => {
+  const { put, ask } = await start();
+  const healthWith = async (Weights: object): Promise<number> => {
+    await put("service/register", "web", { Name: "web", Weights });
+    return (await ask("GET", "health/service/id/web")).status;
+  };
+  expect([await healthWith({ Passing: 0, Warning: 1 }), await healthWith({ Warning: 1 })]).toEqual([
+    503, 200,
+  ]);
+});

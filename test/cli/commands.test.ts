@@ -280,7 +280,9 @@ test("explain tells of instances that are filtered, overridden or gone", async (
   const lines = (await rollcall("explain", "web", "--no-headings", "-s", url)).printed.split("\n");
   expect(lines[0]).toBe("a1\tyes\t");
   expect(lines[1]).toMatch(/^a2\tno\tdown \(an operator's override: bad disk\)/);
-  expect(lines[2]).toBe("a3\tyes\toverridden by an operator: canary (weight was 1)");
+  expect(lines[2]).toBe(
+    "a3\tyes\toverridden by an operator: canary (weight was 1); its weight is 0, so Consul clients see it as critical",
+  );
   expect(lines[3]).toMatch(/^a4\tno\texpired .* ago: not renewed for 30000 ms/);
   expect((await rollcall("explain", "web", "a4", "-s", url)).printed).toMatch(/^INSTANCE.*\na4\t.*\n$/);
   expect((await rollcall("explain", "web", "a5", "-s", url)).status).toBe(3);
@@ -680,7 +682,7 @@ test("split shares the calls among versions, and says what each gets now", async
   expect(await split("v1=95", "v2=5%")).toBe(all);
   expect(await split()).toBe(all);
   expect((await rollcall("doctor", "-s", url)).printed).toContain(
-    "1 instance of pay with version v3 get no calls: the traffic split v1=95 v2=5 leaves nothing for other versions.",
+    "1 instance of pay with version v3 has no share of the calls: the traffic split v1=95 v2=5 leaves nothing for other versions.",
   );
   expect((await rollcall("explain", "pay/b1", "-s", url)).printed).toContain(
     "version v2 gets 5% of the calls from consumers that follow the traffic split",

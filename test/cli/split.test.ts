@@ -89,6 +89,21 @@ test("split says how many calls a version without a share keeps, until the comma
   expect((await run("split pay")).noted).toBe("");
 });
 
+test("explain says which instance has the weight 0, and which version has no share", async () => {
+  const { url } = await servedMember();
+  const run = (words: string) => rollcall(...words.split(" "), "-s", url);
+  await run("register pay a1 --host h --port 1 --version v1");
+  await run("register pay a2 --host h --port 2 --version v2");
+  await run("register pay a3 --host h --port 3 --version v2 --weight 0");
+  await run("split pay v2=100");
+  const rows = (await run("explain pay")).printed.trim().split("\n").slice(1);
+  expect(rows.map((row) => row.match(/no share|weight is 0/g))).toEqual([
+    ["no share"],
+    null,
+    ["weight is 0"],
+  ]);
+});
+
 test("a version in a suggested command stays one word", () => {
   const fleet = ["v2", "a b;c"].map((version) => ({ id: "a", version, status: "up", weight: 1 }) as const);
   expect(leftoversInWords({ namespace: "shop", name: "pay" }, { v2: 100 }, fleet)[0]).toMatch(

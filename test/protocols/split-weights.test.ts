@@ -16,6 +16,7 @@ import type { MachineView } from "../../src/state/machine/view.ts";
 import { linkContext, startLink } from "../links/in-process.ts";
 import { serve } from "./native/harness.ts";
 import { listen, serveHttp } from "./nacos/serve-nacos.ts";
+import { checkProperty } from "../support/property.ts";
 import { pollFor } from "../support/running-time.ts";
 
 const host = "10.0.0.1";
@@ -365,6 +366,36 @@ test("an override with the weight 0 is a critical check in Consul's lists, until
   expect(await consul("passing")).toHaveLength(3);
 });
 
+test("a Consul service that is read singly has the weight to write back, also while its weight is 0", async () => {
+  const { url, consulUrl, put, addToConsul, core } = await serveWeb();
+  const read = async (): Promise<unknown> => (await fetch(`${consulUrl}/agent/service/b`)).json();
+  await addToConsul({ Passing: 0, Warning: 1 });
+  expect(await read()).toMatchObject({ Weights: { Passing: 0 } });
+  await addToConsul({ Passing: 7, Warning: 1 });
+  const { id } = core.own.view.instances("default", "web").find(({ declared }) => declared.port === 4)!;
+  await put(`${url}/v1/services/web/instances/${id}/override`, { weight: 0, reason: "slow" });
+  expect(await read()).toMatchObject({ Weights: { Passing: 7 } });
+});
+
+test("a script that reads the list once, and then disables and enables several instances, keeps their weights", async () => {
+  const { ask, nacos, split } = await serveWeb();
+  const write = (method: string, port: number, fields: object) =>
+    ask(method, "ns/instance", {
+      serviceName: "web",
+      ip: host,
+      port: String(port),
+      metadata: "version=v2",
+      ...fields,
+    });
+  for (const port of [4, 5, 6]) await write("POST", port, {});
+  await split({ v2: 5 });
+  const listed = (await nacos()).filter(({ port }) => port >= 4);
+  for (const enabled of ["false", "true"])
+    for (const { port, weight } of listed) await write("PUT", port, { weight: String(weight), enabled });
+  await split({});
+  expect(weightsOf(await nacos())).toEqual([1, 1, 1, 1, 1, 1]);
+});
+
 // ------------------------------------------------------------------ random fleets and shares
 
 const versions = ["v1", "v2", "constructor"];
@@ -458,25 +489,22 @@ describe.each(fc.sample(fc.record({ fleet: fleets, shares: splits }), { seed: 1,
 );
 
 test("each version gets its share, less the calls that `split` reports for the versions without one", () => {
-  fc.assert(
-    fc.property(fleets, splits, (fleet, shares) => {
-      const up = fleet
-        .filter(({ status }) => status === "up")
-        .map(({ version = null, weight }) => ({ version, weight }));
-      const scale = finish(scaleFor(Object.entries(shares), up));
-      const total = sum(up.map(scale)) || 1;
-      const found = sharesOf(shares, fleet).map(({ version, callsPercent }) => ({
-        target: callsPercent,
-        percent: (100 * sum(up.filter((one) => one.version === version).map(scale))) / total,
-      }));
-      const leftovers = found.flatMap(({ target, percent }) => (target === 0 && percent > 0 ? percent : []));
-      const reported = leftoversInWords({ namespace: "default", name: "web" }, shares, fleet);
-      expect(reported.map((text) => Number(/([\d.]+)%/.exec(text)![1]))).toEqual(
-        leftovers.map((one) => expect.closeTo(one, 1)),
-      );
-      for (const { target, percent } of found.filter((one) => one.target > 0))
-        expect(percent).toBeCloseTo(target * (1 - sum(leftovers) / 100), 0);
-    }),
-    { seed: 1, numRuns: 1_000 },
-  );
+  checkProperty("split-weights", 1_000, fc.tuple(fleets, splits), ([fleet, shares]) => {
+    const up = fleet
+      .filter(({ status }) => status === "up")
+      .map(({ version = null, weight }) => ({ version, weight }));
+    const scale = finish(scaleFor(Object.entries(shares), up));
+    const total = sum(up.map(scale)) || 1;
+    const found = sharesOf(shares, fleet).map(({ version, callsPercent }) => ({
+      target: callsPercent,
+      percent: (100 * sum(up.filter((one) => one.version === version).map(scale))) / total,
+    }));
+    const leftovers = found.flatMap(({ target, percent }) => (target === 0 && percent > 0 ? percent : []));
+    const reported = leftoversInWords({ namespace: "default", name: "web" }, shares, fleet);
+    expect(reported.map((text) => Number(/([\d.]+)%/.exec(text)![1]))).toEqual(
+      leftovers.map((one) => expect.closeTo(one, 1)),
+    );
+    for (const { target, percent } of found.filter((one) => one.target > 0))
+      expect(percent).toBeCloseTo(target * (1 - sum(leftovers) / 100), 0);
+  });
 });

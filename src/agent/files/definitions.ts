@@ -176,8 +176,8 @@ export const readCheck: Reader<DefinedCheck> = (values, key, source) => {
 function bodyOf(given: ReturnType<typeof givenService>, source: Source): ServiceBody {
   const { Name, Namespace, Tags, Address, Port, Meta, TaggedAddresses, EnableTagOverride } = given;
   const { Locality, SocketPath } = given;
-  const absent = source === "file" ? 1 : 0;
-  const { Passing = absent, Warning = absent } = given.Weights;
+  const absent = source === "file" || given.Weights.Passing === undefined ? 1 : 0;
+  const { Passing = 1, Warning = absent } = given.Weights;
   return {
     ID: given.ID || Name,
     Name,

@@ -110,9 +110,10 @@ function healthJson(call: Call, one: Service) {
     return rights === undefined || isMonitor(rights) || rights.may("write", resourceOf(call, one));
   });
   const Checks = [...ofNode, ...checksJson(call, one)];
-  const AggregatedStatus = worstOf(
-    Checks.map(({ Status, Type }) => (Type === "maintenance" ? Type : Status)),
-  );
+  const AggregatedStatus = worstOf([
+    ...Checks.map(({ Status, Type }) => (Type === "maintenance" ? Type : Status)),
+    one.body.Weights.Passing === 0 ? "critical" : "passing",
+  ]);
   return { AggregatedStatus, Service: serviceJson(call, one), Checks };
 }
 

@@ -1,6 +1,6 @@
 /**
  * How a traffic split shares the calls of a service among its versions, which consumers may not follow it, and which
- * versions get no calls by mistake.
+ * versions have no share by mistake.
  */
 
 import type { ClientList, ClusterClient, InstanceJson, ServiceJson } from "../types.ts";
@@ -147,7 +147,7 @@ function consumerInWords({ address, protocol, token, reads }: ClusterClient): st
   return `${address} (${details.filter(Boolean).join(", ")})`;
 }
 
-/** A version that was deployed after the split was set gets no calls if the split leaves nothing for it. */
+/** A version that was deployed after the split was set has no share if the split leaves nothing for it. */
 export function problemsOfSplit(
   service: Pick<ServiceJson, "namespace" | "name">,
   given: TrafficSplitJson | undefined,
@@ -164,7 +164,7 @@ export function problemsOfSplit(
     verdict("version_left_out", {
       namespace,
       service: name,
-      problem: `${counted(up, "instance")} of ${titleOf(service)} with ${version === null ? "no version" : `version ${version}`} get no calls: the traffic split ${writeSplit(split)} leaves nothing for other versions.`,
+      problem: `${counted(up, "instance")} of ${titleOf(service)} with ${version === null ? "no version" : `version ${version}`} ${up === 1 ? "has" : "have"} no share of the calls: the traffic split ${writeSplit(split)} leaves nothing for other versions.`,
       advice: `To end the split: ${rollcall} split ${written} --clear`,
     }),
   );

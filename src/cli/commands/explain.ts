@@ -89,15 +89,21 @@ function withChecks(row: Explanation, instance: InstanceJson | undefined): Expla
 /** `shares` come from the traffic split, and are empty without one. */
 function remarksOn(instance: InstanceJson, shares: readonly VersionShare[]): readonly string[] {
   const { held } = instance;
-  const remarks = [remarkOn(instance), held && `it stays listed because ${causesInWords([held])}`];
+  const remarks = [
+    remarkOn(instance),
+    instance.weight === 0 && "its weight is 0, so Consul clients see it as critical",
+    held && `it stays listed because ${causesInWords([held])}`,
+  ];
   const remark = remarks.filter(Boolean).join("; ");
   const share = shares.find(({ version }) => version === (instance.version ?? null));
   if (share === undefined) return remark === "" ? [] : [remark];
   const { callsPercent } = share;
-  const calls = callsPercent === 0 ? "no calls" : `${percentInWords(callsPercent)} of the calls`;
   const who =
     instance.version == null ? "instances without a version get" : `version ${instance.version} gets`;
-  const split = `${who} ${calls} from consumers that follow the traffic split`;
+  const split =
+    callsPercent === 0
+      ? `${who} no share in the traffic split`
+      : `${who} ${percentInWords(callsPercent)} of the calls from consumers that follow the traffic split`;
   return remark === "" ? [split] : [remark, split];
 }
 

@@ -104,4 +104,4 @@ that may not. ${rollcall} history SERVICE says who has changed the split.
   ${rollcall} split payments v3=0 --create  v3 can be deployed, and has no share yet
   ${rollcall} split payments --clear
 The Node client, gRPC and Envoy follow the split. Clients of Nacos, Consul and DNS SRV follow it if they balance by weight.
-They still send a few calls to a version without a share, until you drain that version.`;
+They still send some calls to a version without a share, until you drain that version.`;

@@ -34,32 +34,36 @@ interface Listing {
 }
 
 /**
- * The rule for writing back: a weight that a list has for the `present` instance now stands for the stored weight. An
- * instance that is not up is also scaled as if it were, because a script enables it with the weight that it read before.
- * `writtenOf`: the weight that is written, if the protocol has a second one.
+ * The rule for writing back: a weight that a list has for the `present` instance now stands for the stored weight. A script
+ * disables or enables instances with the weights that it read before, so the lists from before that count too.
+ * `fieldOf` reads the field that is written, if the protocol has a second weight.
  */
 export function weightToStore(
   registry: MachineView,
   present: Instance,
   { weight, metadata }: { readonly weight: number; readonly metadata: Metadata | null | undefined },
   { listsOf, weightOf }: Listing,
-  writtenOf = weightOf,
+  fieldOf = weightOf,
 ): number {
-  const stored = writtenOf(present.declared);
+  const stored = fieldOf(present.declared);
   if (weight === 0 || weight === stored) return weight;
   const [split, own] = [splitOf(registry, [present]), effective(present)];
   const version = versionOf(own);
   if (split.length === 0 || (metadata?.["version"] || version) !== version) return weight;
   const weighted = (shown: Declaration): Weighted => ({ version: versionOf(shown), weight: weightOf(shown) });
-  const others = registry
+  const all = registry
     .instances(present.namespace, present.service)
-    .filter(({ id }) => id !== present.id)
-    .map(effective)
-    .filter(({ status }) => status === "up");
-  const lists = listsOf(own).map((name) => others.filter((one) => listsOf(one).includes(name)));
-  const isListed = [others, ...lists.filter(({ length }) => length < others.length)]
-    .flatMap((list) => (own.status === "up" ? [[...list, own]] : [[...list, own], list]))
-    .some((up) => finish(scaleFor(split, up.map(weighted)))({ version, weight: writtenOf(own) }) === weight);
+    .map((one) => (one.id === present.id ? own : effective(one)));
+  const lists = listsOf(own).map((name) => all.filter((one) => listsOf(one).includes(name)));
+  const isListed = [all, ...lists.filter(({ length }) => length < all.length)].some((list) => {
+    const up = list.filter(({ status }) => status === "up");
+    const before = [["up"], ["up", "draining"]].map((statuses) =>
+      list.filter((one) => one === own || statuses.includes(one.status)),
+    );
+    return [up, ...before.filter(({ length }) => length > up.length)].some(
+      (called) => finish(scaleFor(split, called.map(weighted)))({ version, weight: fieldOf(own) }) === weight,
+    );
+  });
   return isListed ? stored : weight;
 }
 

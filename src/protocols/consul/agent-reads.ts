@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { aliveCheckId } from "../../base/lib/reserved.ts";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
-import { isNode, type Instance } from "../../state/registry/model.ts";
+import { effective, isNode, type Instance } from "../../state/registry/model.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { instancesNamed } from "../common/services.ts";
 import { JsonPairs, jsonText, type LongText } from "../../base/lib/long-text.ts";
@@ -78,13 +78,20 @@ export async function agentService(call: ConsulCall): Promise<HttpResponse> {
   const first = await find();
   const hash = (): string => {
     const instance = call.caller.view.instance(first);
-    const definition = JSON.stringify(instance && agentServiceJson(call, instance));
+    const definition = JSON.stringify(instance && singleServiceJson(call, instance));
     return createHash("sha256").update(definition).digest("hex").slice(0, 16);
   };
   const seen = call.query.get("hash") ?? "";
   if (seen !== "") await waitUntil(call, [first], () => hash() !== seen);
-  const service = agentServiceJson(call, await find());
+  const service = singleServiceJson(call, await find());
   return json(200, { ...service, ContentHash: hash() }, { "X-Consul-ContentHash": hash() });
+}
+
+/** Programs write this back. So it must not have the 1 that lists show for the weight 0. */
+function singleServiceJson(call: ConsulCall, instance: Instance) {
+  const service = agentServiceJson(call, instance);
+  const Passing = effective(instance).weight || instance.declared.weight;
+  return { ...service, Weights: { ...service.Weights, Passing } };
 }
 
 /** An agent knows no revisions, and leaves out `TaggedAddresses` if there are none. */

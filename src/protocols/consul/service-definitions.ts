@@ -70,8 +70,8 @@ export function withStoredWeights(
   const { Weights, Meta } = given;
   if (present === null || !Weights) return given;
   const listing = { listsOf: ({ tags }: Declaration) => tags, weightOf: ({ weight }: Declaration) => weight };
-  const meant = (weight: number, writtenOf?: () => number): number =>
-    weightToStore(registry, present, { weight, metadata: Meta }, listing, writtenOf);
+  const meant = (weight: number, fieldOf?: () => number): number =>
+    weightToStore(registry, present, { weight, metadata: Meta }, listing, fieldOf);
   const Passing = meant(Weights.Passing);
   const Warning = meant(Weights.Warning, () => factsOf(present).warningWeight ?? 1);
   return Passing === Weights.Passing && Warning === Weights.Warning
