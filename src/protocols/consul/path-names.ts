@@ -37,8 +37,8 @@ export function withMeantName(path: string, handle: Handler<ConsulCall>): Handle
     const single = nameWithSingleSlashes(written);
     if (await keepsSlashes(call, written, single)) return handle(call);
     const deletesTree = call.exchange.request.method === "DELETE" && hasFlag(call, "recurse");
-    // `app/$UNSET/` must not delete all of `app/`, unless it would in Consul too.
-    if (deletesTree && `/${written}`.endsWith("//")) return redirectToKey(call, single);
+    // `app/$UNSET/db` must not delete all of `app/db`, unless it would in Consul too.
+    if (deletesTree) return redirectToKey(call, single);
     return handle({ ...call, names: { [kind]: single } });
   };
   return (call) => {

@@ -46,7 +46,7 @@ test("keys that are stored with a doubled slash stay reachable, and new keys joi
   expect(await keys()).toEqual(["/x", "q/r", "q/s"]);
 });
 
-test("an empty last segment deletes its parent's tree only if the client follows a redirect", async () => {
+test("a path with an empty segment deletes another tree only if the client follows a redirect", async () => {
   const { consul, ask, keys } = await serveKeys("app/db", "other");
   const remove = async (path: string) =>
     (
@@ -55,7 +55,8 @@ test("an empty last segment deletes its parent's tree only if the client follows
         redirect: "manual",
       })
     ).status;
-  expect(await Promise.all(["kv/app//", "kv//", "kv"].map(remove))).toEqual([301, 301, 405]);
+  for (const path of ["kv/app//", "kv//", "kv/app//db", "kv//app/"]) expect(await remove(path)).toBe(301);
+  expect(await remove("kv")).toBe(405);
   expect(await keys()).toEqual(["app/db", "other"]);
   await ask("DELETE", "/kv/app//?recurse");
   expect(await keys()).toEqual(["other"]);
