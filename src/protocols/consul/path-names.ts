@@ -39,7 +39,11 @@ export function withMeantName(path: string, handle: Handler<ConsulCall>): Handle
     const deletesTree = call.exchange.request.method === "DELETE" && hasFlag(call, "recurse");
     // `app/$UNSET/db` must not delete all of `app/db`, unless it would in Consul too.
     if (deletesTree) return redirectToKey(call, single);
-    return handle({ ...call, names: { [kind]: single } });
+    const response = await handle({ ...call, names: { [kind]: single, written } });
+    // The written name may have been created during a blocking query.
+    const hasWaited =
+      call.exchange.isRead && call.query.has("index") && "status" in response && response.status === 404;
+    return hasWaited && (await keepsSlashes(call, written, single)) ? handle(call) : response;
   };
   return (call) => {
     const written = call.names[kind] ?? "";
@@ -59,9 +63,11 @@ async function keyKeepsSlashes(call: ConsulCall, written: string, single: string
   if (!exchange.isRead) await caller.read({ consistency: "linearizable" });
   if (hasFlag(call, "recurse") || hasFlag(call, "keys")) return has(prefixRange(stored(written)));
   if (has({ name: stored(written) })) return true;
+  if (has({ name: stored(single) })) return false;
+  // An older member, or a token for the written name, would create that name. So a lock would have two holders.
+  if (call.query.has("acquire")) return true;
   // A new key joins the keys below `app//`, so that their list has it.
-  const folder = written.slice(0, `/${written}`.lastIndexOf("//") + 1);
-  return !has({ name: stored(single) }) && has(prefixRange(stored(folder)));
+  return has(prefixRange(stored(written.slice(0, `/${written}`.lastIndexOf("//") + 1))));
 }
 
 function redirectToKey({ query }: ConsulCall, key: string): HttpResponse {

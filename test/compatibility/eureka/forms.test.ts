@@ -59,7 +59,8 @@ test("every form of a request that Eureka accepts has the same result here", asy
     stories,
     comparable: (key, value) => (/Timestamp$|^versions__delta$|^actionType$/.test(key) ? undefined : value),
     intended: {
-      'null means unset, where Eureka reads 0, false or "null"': /(?:[pP]ort|metadata)\.\S+ null$/,
+      'null means unset in all our releases, where Eureka reads 0, false or "null"':
+        /(?:[pP]ort|metadata)\.\S+ null$/,
     },
   });
 });

@@ -84,10 +84,11 @@ test("every form of a request that Nacos accepts has the same result here", asyn
     lagMs: 1_500,
     intended: {
       "a value of the metadata is always a string": /\.(?:version|build|canary) null/,
-      "version 1 of Nacos reads 1 as false, and version 2 as true":
+      "1 is true in all our releases, as in version 2 of Nacos. Version 1 reads it as false":
         /^v1 register: query\.(?:enabled|healthy) as number/,
       "an instance needs an address": /beat: json\.(?:ip|port) (?:missing|named|null)/,
-      "the weight 0 would take the instance out of use": /beat: json\.weight (?:missing|named|null)/,
+      "the weight 0 would take an instance out of use that our releases list":
+        /beat: json\.weight (?:missing|named|null)/,
       "weights have a limit": /beat: json\.weight of 64 bits/,
     },
   });

@@ -75,6 +75,19 @@ test("rights are checked on the key that is finally used", async () => {
   expect((await ask("GET", "/kv?keys", "")).status).toBe(404);
 });
 
+test("a lock with a doubled slash has one holder, whichever spelling the tokens cover, and its watcher sees it", async () => {
+  const { ask, keys } = await serveKeys("other");
+  const { index } = await ask("GET", "/kv/q//lock");
+  const waiting = ask("GET", `/kv/q//lock?index=${index}&wait=1m`);
+  const acquire = async (token: string): Promise<unknown> => {
+    const { ID } = (await ask("PUT", "/session/create", token, { TTL: "1m" })).json as { ID: string };
+    return (await ask("PUT", `/kv/q//lock?acquire=${ID}`, token)).json;
+  };
+  expect([await acquire("admin"), await acquire("double")]).toEqual([true, false]);
+  expect((await waiting).json).toMatchObject([{ Key: "q//lock" }]);
+  expect(await keys()).toEqual(["other", "q//lock"]);
+});
+
 test("services and checks are found with a doubled slash, by tokens that cover them", async () => {
   const { ask } = await serveKeys();
   for (const ID of ["a/b", "a//b"])

@@ -65,8 +65,12 @@ async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number>
     return revision ?? caller.view.revision;
   // As in current Consul, other keys do not end a wait for one absent key once it has begun.
   const followsStore = isOutdated() || (isEmpty && range.end !== undefined);
+  // See `path-names.ts`.
+  const written = call.names["written"];
+  const alsoAwaited =
+    written === undefined ? [] : [selectKeys(treeOf(Buffer.from(written).toString("latin1")))];
   const end = await waitFor(caller, {
-    awaited: [selectKeys(range)],
+    awaited: [selectKeys(range), ...alsoAwaited],
     waitMs: call.exchange.startedAtMs + waitMsOf(call) - performance.now(),
     ...(followsStore && { endsEarly: (end) => caller.core.shared(EmptyWaits).add(seen, end) }),
   });
