@@ -55,12 +55,24 @@ export function silenceBefore(wait: Wait, registration: Registration): Silence {
   const lasting = { isClosed: false, isOfCheck: isOfCheck(wait), member, endedAt: Infinity };
   if (kind === "probe") return { ...lasting, heardAt: dueAt - probingMs(instance), missedAt: dueAt };
   const heardAt = kind === "connection" ? suspicion!.lastRenewal : wait.heardAt;
-  const { pauseMs } = hearingOf(registration, lasting.isOfCheck);
+  const hearing = hearingOf(registration, lasting.isOfCheck);
   // Clients renew a lease after a third of its TTL, and a TTL check after up to two thirds. Some are always later.
-  const usualMs = Math.max(ttlMs * (kind === "heartbeat" ? 0.75 : 0.5), 1.125 * pauseMs);
-  const missedAt = heardAt + Math.floor(Math.min(usualMs, 0.9 * ttlMs));
+  const usualMs = Math.max(ttlMs * (kind === "heartbeat" ? 0.75 : 0.5), 1.125 * hearing.pauseMs);
+  // The first renewal may be slower: npm's nacos sends it after two thirds of the TTL.
+  const isFirst = isNew(hearing) && !isConnection(registration);
+  const missedAt = heardAt + Math.floor(Math.min(isFirst ? Infinity : usualMs, 0.9 * ttlMs));
   if (kind !== "connection" || missedAt <= wait.heardAt) return { ...lasting, heardAt, missedAt };
   return { ...lasting, heardAt: wait.heardAt, missedAt: wait.heardAt, isClosed: true };
+}
+
+/** Whether this member has seen the provider register, and has heard nothing of it since. */
+function isNew({ heardSince, pauseMs, lastSilence }: Hearing): boolean {
+  return heardSince >= 0 && pauseMs === 0 && lastSilence === null;
+}
+
+function isConnection({ instance, connection, suspicion }: Registration): boolean {
+  const isOfConnection = connection !== 0 || instance.session?.startsWith(connectionSession) === true;
+  return isOfConnection || suspicion?.cause === "presence" || suspicion?.cause === "disconnect";
 }
 
 /** The longest time from the last response until all voters have confirmed the silence. */
@@ -160,13 +172,12 @@ export function isRecent({ silence }: Departure, now: number): boolean {
 }
 
 export function peerFactsOf(registration: Registration): PeerFacts {
-  const { instance, connection, suspicion, heardSince, pauseMs } = registration;
-  const isOfConnection = connection !== 0 || instance.session?.startsWith(connectionSession) === true;
+  const { instance, heardSince, pauseMs } = registration;
   return {
     ...hostAndServiceOf(instance),
     speaksFor: spokenFor(instance),
     hasRenewed: heardSince < 0 || pauseMs > 0,
-    isConnection: isOfConnection || suspicion?.cause === "presence" || suspicion?.cause === "disconnect",
+    isConnection: isConnection(registration),
   };
 }
 

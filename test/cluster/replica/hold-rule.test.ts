@@ -169,6 +169,54 @@ test.each([
   expect(shop.registry.instanceCount).toBe(expected);
 });
 
+/** Two services of two, whose pods fall silent just as their successors register. Those have not renewed yet. */
+function replaced(): { readonly shop: Shop; readonly successors: readonly string[] } {
+  const shop = shopOf([...pods("cart", 2), ...pods("pay", 2)]);
+  const successors = [...pods("cart", 2, 3), ...pods("pay", 2, 3)];
+  shop.start(...successors);
+  shop.living.clear();
+  return { shop, successors };
+}
+
+test("pods whose first renewal is slow count as new, so the pods that they replace leave on time", () => {
+  const { shop, successors } = replaced();
+  shop.run(7);
+  for (const pod of successors) shop.renew(pod);
+  shop.run(3);
+  expect([...shop.ids("cart"), ...shop.ids("pay")]).toEqual(successors);
+});
+
+test("pods that are cut off before their first renewal are held, and their return releases no others", () => {
+  const { shop, successors } = replaced();
+  shop.run(30);
+  for (const pod of successors) shop.living.add(pod);
+  shop.run(30);
+  expect([shop.registry.instanceCount, shop.heldOf("cart1")?.cause]).toEqual([8, "silence"]);
+});
+
+test.each([
+  ["that it has not heard yet", false],
+  ["that it has heard once, and late", true],
+])("a member that has just started does not count a provider as new %s", (_, isHeard) => {
+  const all = [...pods("cart", 2), ...pods("pay", 2)];
+  const shop = shopOf(all);
+  shop.living.clear();
+  shop.restart();
+  if (isHeard) {
+    shop.run(6);
+    shop.renew("cart1");
+  }
+  const { silence } = shop.registry.expiry.overdue(shop.now + ttlMs).at(-1)!.providers[0]!;
+  expect(silence).toMatchObject({ heardAt: shop.now, missedAt: shop.now + ttlMs / 2 });
+});
+
+test("a new connection is missed after half its TTL", () => {
+  const shop = new Shop();
+  shop.connect("cart1", "n1");
+  const cart = shop.find(aKey("cart1", "cart"));
+  expect(shop.registry.expiry.siblings(cart, false)[0]?.silence?.missedAt).toBe(cart.declared.ttlMs / 2);
+});
+
 test("instances that were registered and never renewed expire on time", () => {
   const shop = new Shop();
   shop.start("cart1", "pay1");
