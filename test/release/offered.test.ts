@@ -5,8 +5,11 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { finish } from "../../src/base/lib/steps.ts";
+import { openApiDocument } from "../../src/protocols/native/docs/openapi.ts";
+import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { isUpdating } from "../support/golden.ts";
-import { needs, offered } from "./offered.ts";
+import { httpApi, needs, offered, type Document } from "./offered.ts";
 
 const file = new URL("offered.txt", import.meta.url);
 
@@ -30,6 +33,19 @@ test("everything that earlier releases offer is still offered, and needs no more
   const earlier = existsSync(file) ? readFileSync(file, "utf8").trimEnd().split("\n") : [];
   expect(broken(earlier, today), "a program for an earlier release would break").toEqual([]);
   if (isUpdating()) writeFileSync(file, `${[...new Set([...earlier, ...today])].join("\n")}\n`);
+});
+
+test.each([
+  ["a schema", /\bTokenRequest"/g, 'NewToken"', "TokenRequest: object"],
+  ["a deprecated schema", '"BatchChanged"', '"Other"', "BatchChanged: object"],
+  ["an operation", '"applyBatch"', '"other"', "POST /v1/batch is called batch.applyBatch"],
+  ["a tag", '["batch"]', '["other"]', "POST /v1/batch is called batch.applyBatch"],
+  ["a security scheme", '"bearer":', '"other":', "security scheme bearer"],
+  ["an unnamed alternative", '"oneOf":[', '"oneOf":[{},', "Batch.operations[] (op patch) is oneOf 1"],
+])("another name for %s in generated clients is a break", (_, from, to, line) => {
+  const changed = JSON.stringify(finish(openApiDocument(storeEndpoints))).replaceAll(from, to);
+  const earlier = readFileSync(file, "utf8").split("\n");
+  expect(broken(earlier, httpApi(JSON.parse(changed) as Document))).toContain(`missing: ${line}`);
 });
 
 test("a break is told apart from an addition", () => {

@@ -1,6 +1,6 @@
 /**
- * What this release offers, one line for each thing: the HTTP API, the options, the commands with their
- * arguments and flags, the metrics, and the entry points of the client library.
+ * What this release offers, one line for each thing: the HTTP API with its names in the OpenAPI document, the options,
+ * the commands with their arguments and flags, the metrics, and the entry points of the client library.
  */
 
 import { readFileSync } from "node:fs";
@@ -42,6 +42,8 @@ interface Schema {
 type Content = Readonly<Record<string, { readonly schema?: Schema }>>;
 
 interface Operation {
+  readonly operationId: string;
+  readonly tags: readonly string[];
   readonly parameters: readonly {
     readonly name: string;
     readonly in: string;
@@ -52,30 +54,23 @@ interface Operation {
   readonly responses: Readonly<Record<string, { readonly content?: Content }>>;
 }
 
-interface Document {
+export interface Document {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
-  readonly components: { readonly schemas: Readonly<Record<string, Schema>> };
+  readonly components: {
+    readonly schemas: Readonly<Record<string, Schema>>;
+    readonly headers: object;
+    readonly securitySchemes: object;
+  };
 }
 
 /** In a line such as `Registration needs port`. There may be fewer of these, but not more. */
 export const needs = " needs ";
 
-/** The names under which offered.txt has these schemas. The name of a schema is in no request or response. */
-const releasedNames: Readonly<Record<string, string>> = {
-  OverrideRequest: "Override",
-  TokenRequest: "NewToken",
-  SignInRequest: "NewSignIn",
-  AnonymousGrantsRequest: "NewAnonymousGrants",
-  BatchRegistrationChanged: "BatchChanged",
-  BatchRegistrationRemoved: "BatchDeregistered",
-};
-
 function nameOf(reference: string): string {
-  const name = reference.split("/").at(-1)!;
-  return releasedNames[name] ?? name;
+  return reference.split("/").at(-1)!;
 }
 
-function httpApi({ paths, components: { schemas } }: Document): string[] {
+export function httpApi({ paths, components: { schemas, headers, securitySchemes } }: Document): string[] {
   const calls = Object.entries(paths).flatMap(([path, operations]) =>
     Object.entries(operations).flatMap(([method, operation]) =>
       callLines(`${method.toUpperCase()} ${path}`, operation),
@@ -85,29 +80,37 @@ function httpApi({ paths, components: { schemas } }: Document): string[] {
     calls.some((line) => / takes .*: (\w+)$/.exec(line)?.[1] === name);
   return [
     ...calls,
-    ...Object.entries(schemas).flatMap(([id, schema]) => {
+    ...Object.keys(headers).map((name) => `response header ${name}`),
+    ...Object.keys(securitySchemes).map((name) => `security scheme ${name}`),
+    ...Object.entries(schemas).flatMap(([name, schema]) => {
       // A client tells the alternatives of a union apart by their fields, so these are listed under the union too.
       const alternatives = (schema.oneOf ?? []).flatMap(
         ({ $ref }) => schemas[$ref?.split("/").at(-1) ?? ""] ?? [],
       );
-      const name = nameOf(id);
-      return fields(name, { ...schema, oneOf: [...(schema.oneOf ?? []), ...alternatives] }, isSent(name));
+      return [
+        ...fields(name, schema, isSent(name)),
+        ...alternatives.flatMap((one) => fields(name + kindOf(one), one, isSent(name))),
+      ];
     }),
   ];
 }
 
-function callLines(call: string, { parameters, requestBody, responses }: Operation): string[] {
+function callLines(
+  call: string,
+  { operationId, tags, parameters, requestBody, responses }: Operation,
+): string[] {
   // What refusals look like is in the schema Problem.
   const answers = Object.entries(responses).filter(([status]) => Number(status) < 400);
   return [
     call,
+    // A generated client has a class for each tag, with a method for each operation id.
+    ...tags.map((tag) => `${call} is called ${tag}.${operationId}`),
     ...parameters
       .filter((parameter) => parameter.in !== "path")
       .flatMap(({ name, in: place, required, schema }) => [
         // The entries of such an object are sent as `NAME.KEY=VALUE`.
-        ...(schema.propertyNames?.pattern === `^${name}\\.`
-          ? [`${call} ${place} ${name}.KEY: string`]
-          : fields(`${call} ${place} ${name}`, schema, true)),
+        ...(schema.propertyNames?.pattern === `^${name}\\.` ? [`${call} ${place} ${name}.KEY: string`] : []),
+        ...fields(`${call} ${place} ${name}`, schema, true),
         ...(required ? [`${call}${needs}${place} ${name}`] : []),
       ]),
     ...contentLines(`${call} takes`, requestBody?.content, true),
@@ -134,6 +137,12 @@ function fields(place: string, schema: Schema, isSent: boolean): string[] {
     ...(items === undefined ? [] : fields(`${place}[]`, items, isSent)),
     ...(typeof others === "object" ? fields(`${place}.*`, others, isSent) : []),
     ...[...oneOf, ...anyOf].flatMap((one) => fields(place + kindOf(one), one, isSent)),
+    // A generator names an unnamed alternative after its position, as in `BatchOperationsInnerOneOf2`.
+    ...Object.entries({ oneOf, anyOf }).flatMap(([union, all]) =>
+      all.flatMap((one, i) =>
+        one.properties === undefined ? [] : `${place}${kindOf(one)} is ${union} ${i}`,
+      ),
+    ),
   ];
 }
 
