@@ -55,6 +55,12 @@ export interface Overdue extends Omit<End, "keepsInstances" | "replacedBy"> {
   readonly hasLocks: boolean;
 }
 
+/** One of `parts` parts, which together have all deadlines that have passed. */
+interface Part<Deadline> {
+  readonly deadlines: readonly Deadline[];
+  readonly parts: number;
+}
+
 export interface ServiceFacts {
   readonly settings: ServiceSettings;
   /** The window in which an expiry would count now. */
@@ -67,7 +73,8 @@ export interface ServiceFacts {
 
 /** The leader needs about 15 µs for each deadline, and a whole fleet may be silent. */
 const partSize = 2_000;
-const freshMs = 1_000;
+/** A deadline is in every part for this long after it has passed. */
+export const freshMs = 1_000;
 
 export class ExpiryView {
   readonly #stores: Stores;
@@ -106,11 +113,12 @@ export class ExpiryView {
   }
 
   /** The earliest comes first. Beyond `partSize`, this is the part with this number, and those that have just passed. */
-  overdue(now: number, part = 0): readonly Overdue[] {
-    const dues = this.#partOf(dueBy(this.#stores, now), now, part)
+  overdue(now: number, part = 0): Part<Overdue> {
+    const { deadlines: ofPart, parts } = this.#partOf(dueBy(this.#stores, now), now, part);
+    const dues = ofPart
       .filter((due) => !followsKeys(this.#stores, due))
       .sort((left, right) => left.at - right.at || incarnationOf(left) - incarnationOf(right));
-    return dues.map((due) => {
+    const deadlines = dues.map((due) => {
       const wait = waitOf(this.#stores, due);
       const providers = this.#endingWith(due, now).map((one) =>
         this.#provider(one, wait !== null && isOfCheck(wait), wait),
@@ -118,23 +126,25 @@ export class ExpiryView {
       const hasLocks = due.kind === "keyLease" && due.lease.keys.size > due.lease.describing.size;
       return { kind: due.kind, incarnation: incarnationOf(due), dueAt: due.at, wait, providers, hasLocks };
     });
+    return { deadlines, parts };
   }
 
   /** Every part has the namespaces with the fewest deadlines, so that a silent fleet does not delay the others. */
-  #partOf(all: readonly Due[], now: number, part: number): readonly Due[] {
-    if (all.length <= partSize) return all;
+  #partOf(all: readonly Due[], now: number, part: number): Part<Due> {
+    if (all.length <= partSize) return { deadlines: all, parts: 1 };
     const namespaces = Map.groupBy(all, (due) => providersOf(this.#stores, due)[0]?.instance.namespace);
     const sorted = [...namespaces.values()].sort((left, right) => left.length - right.length);
     let size = 0;
     const cut = sorted.findIndex(({ length }) => (size += length) > partSize / 2);
-    return [...sorted.slice(0, cut).flat(), ...this.#inTurn(sorted.slice(cut).flat(), now, part)];
+    const { deadlines, parts } = this.#inTurn(sorted.slice(cut).flat(), now, part);
+    return { deadlines: [...sorted.slice(0, cut).flat(), ...deadlines], parts };
   }
 
   /** A service stays in one part if it fits, so that a part needs few siblings. */
-  #inTurn(all: readonly Due[], now: number, part: number): readonly Due[] {
+  #inTurn(all: readonly Due[], now: number, part: number): Part<Due> {
     const parts = Math.ceil(all.length / partSize);
     let fresh = 0;
-    return all.filter((due) => {
+    const deadlines = all.filter((due) => {
       if (now - due.at < freshMs && (fresh += 1) <= partSize / 2) return true;
       const [provider] = providersOf(this.#stores, due);
       const service = provider && this.#stores.state.catalog.serviceOf(provider.instance);
@@ -144,6 +154,7 @@ export class ExpiryView {
         : number;
       return place % parts === part % parts;
     });
+    return { deadlines, parts };
   }
 
   /** An instance stays while any of its keys has a lease that is not over. */
@@ -267,6 +278,8 @@ export class ExpiryView {
     const { instance, firstDeadline } = registration;
     const hearing = hearingOf(registration, byChecks);
     const isRenewed = wait?.kind === "lease" || wait?.kind === "heartbeat";
+    // Spreading objects, here and in `hearing.ts`, would make the evaluation of a large hold a quarter slower.
+    const { host, service, speaksFor, hasRenewed, isConnection } = peerFactsOf(registration);
     return {
       instance,
       dueAt: firstDeadline,
@@ -274,7 +287,11 @@ export class ExpiryView {
       heardSince: hearing.heardSince,
       silence: wait && silenceBefore(wait, registration),
       lastSilence: lastSilenceOf(this.#stores.state, instance, hearing),
-      ...peerFactsOf(registration),
+      host,
+      service,
+      speaksFor,
+      hasRenewed,
+      isConnection,
     };
   }
 

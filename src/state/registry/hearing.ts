@@ -52,17 +52,24 @@ export function isOfCheck({ kind }: Wait): boolean {
 export function silenceBefore(wait: Wait, registration: Registration): Silence {
   const { kind, member, ttlMs, dueAt } = wait;
   const { instance, suspicion } = registration;
-  const lasting = { isClosed: false, isOfCheck: isOfCheck(wait), member, endedAt: Infinity };
-  if (kind === "probe") return { ...lasting, heardAt: dueAt - probingMs(instance), missedAt: dueAt };
+  const lasting = (heardAt: number, missedAt: number, isClosed = false): Silence => ({
+    heardAt,
+    missedAt,
+    isClosed,
+    isOfCheck: isOfCheck(wait),
+    member,
+    endedAt: Infinity,
+  });
+  if (kind === "probe") return lasting(dueAt - probingMs(instance), dueAt);
   const heardAt = kind === "connection" ? suspicion!.lastRenewal : wait.heardAt;
-  const hearing = hearingOf(registration, lasting.isOfCheck);
+  const hearing = hearingOf(registration, isOfCheck(wait));
   // Clients renew a lease after a third of its TTL, and a TTL check after up to two thirds. Some are always later.
   const usualMs = Math.max(ttlMs * (kind === "heartbeat" ? 0.75 : 0.5), 1.125 * hearing.pauseMs);
   // The first renewal may be slower: npm's nacos sends it after two thirds of the TTL.
   const isFirst = isNew(hearing) && !isConnection(registration);
   const missedAt = heardAt + Math.floor(Math.min(isFirst ? Infinity : usualMs, 0.9 * ttlMs));
-  if (kind !== "connection" || missedAt <= wait.heardAt) return { ...lasting, heardAt, missedAt };
-  return { ...lasting, heardAt: wait.heardAt, missedAt: wait.heardAt, isClosed: true };
+  if (kind !== "connection" || missedAt <= wait.heardAt) return lasting(heardAt, missedAt);
+  return lasting(wait.heardAt, wait.heardAt, true);
 }
 
 /** Whether this member has seen the provider register, and has heard nothing of it since. */
@@ -173,8 +180,10 @@ export function isRecent({ silence }: Departure, now: number): boolean {
 
 export function peerFactsOf(registration: Registration): PeerFacts {
   const { instance, heardSince, pauseMs } = registration;
+  const { host, service } = hostAndServiceOf(instance);
   return {
-    ...hostAndServiceOf(instance),
+    host,
+    service,
     speaksFor: spokenFor(instance),
     hasRenewed: heardSince < 0 || pauseMs > 0,
     isConnection: isConnection(registration),

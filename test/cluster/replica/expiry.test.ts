@@ -161,3 +161,55 @@ test("a small hold is evaluated ten times a second, and a large one less than ha
   expect(perSecondWith(8)).toBe(10);
   expect(perSecondWith(3_000)).toSatisfy((rate: number) => rate >= 1 && rate < 5);
 });
+
+// `before`: the longest delays with the pauses of 1.2.0, in ms.
+test.each([
+  { services: 500, before: { replaced: 700, all: 810 } },
+  { services: 1, before: { replaced: 900, all: 860 } },
+])(
+  "of 5,000 held instances in $services services, the dead leave at most a second later than in 1.2.0 (long)",
+  ({ services, before }) => {
+    const cluster = new VirtualCluster({ members: 1, random: seededRandom(5) });
+    const leader = cluster.waitForLeader();
+    const { writes, registry } = cluster.replica(leader);
+    const options = { timeoutMs: 5_000, idempotencyKey: null, by: null };
+    for (let round = 0; round < 2; round += 1)
+      for (let n = 0; n < 5_000; n += 1) {
+        writes.submit(
+          register(`p${n}`, { host: `h${n}`, ttlMs: 4_000 }, `s${n % services}`),
+          options,
+          () => {},
+        );
+        if (n % 1_000 === 999) cluster.time.runFor(200);
+      }
+    cluster.time.runFor(10_000);
+    expect(registry.expiry.markCount).toBe(5_000);
+    const msUntilHeld = (count: number): number => {
+      let ms = 0;
+      for (; registry.expiry.markCount > count && ms < 10_000; ms += 10) cluster.time.runFor(10);
+      return ms;
+    };
+
+    // The wait is longest just after an evaluation, in a hold that has not changed for a while.
+    const evaluations = vi.spyOn(ExpiryView.prototype, "overdue");
+    const skipEvaluations = (count: number): void => {
+      evaluations.mockClear();
+      cluster.time.runUntil(() => evaluations.mock.calls.length === count, 10_000, "the evaluations");
+    };
+
+    // A new pod takes a held address. Both are in the same of three parts, so the second has just missed its turn.
+    const replaced = [0, 1].map((i) => {
+      skipEvaluations(3);
+      cluster.mustSubmit(leader, register(`new${i}`, { host: `h${1_500 * i}`, ttlMs: 60_000 }, "new"));
+      return msUntilHeld(4_999 - i);
+    });
+    skipEvaluations(3);
+    // The number of parts changes while the rest leave.
+    cluster.mustSubmit(leader, { kind: "changeHolds", change: "end" });
+    const all = msUntilHeld(0);
+    expect(registry.instanceCount).toBe(2);
+    expect(Math.max(...replaced), "the pauses are longer").toBeGreaterThan(before.replaced + 500);
+    expect(Math.max(...replaced)).toBeLessThanOrEqual(before.replaced + 1_000);
+    expect(all).toBeLessThanOrEqual(before.all + 1_000);
+  },
+);

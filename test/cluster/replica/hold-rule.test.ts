@@ -206,7 +206,7 @@ test.each([
     shop.run(6);
     shop.renew("cart1");
   }
-  const { silence } = shop.registry.expiry.overdue(shop.now + ttlMs).at(-1)!.providers[0]!;
+  const { silence } = shop.registry.expiry.overdue(shop.now + ttlMs).deadlines.at(-1)!.providers[0]!;
   expect(silence).toMatchObject({ heardAt: shop.now, missedAt: shop.now + ttlMs / 2 });
 });
 

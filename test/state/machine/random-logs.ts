@@ -92,7 +92,7 @@ export function answers(registry: Machine): unknown {
  * reads only what is in the records, so a restarted member gets the same.
  */
 export function withDecisions(envelopes: readonly Envelope[], registry: Machine, now: number): Envelope[] {
-  const overdue = registry.expiry.overdue(now);
+  const overdue = registry.expiry.overdue(now).deadlines;
   const isHeld = ({ incarnation, wait }: Overdue): boolean =>
     wait !== null && (incarnation + now / 100) % 3 === 0;
   const hold = { cause: "silence", member: null, heardAt: 0, until: now + 5_000, locksUntil: now } as const;

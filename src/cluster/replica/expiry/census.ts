@@ -44,9 +44,15 @@ export class Machines {
   /** The services of the silent and of the uninterrupted. */
   readonly #silentServices = new Set<string>();
   readonly #uninterruptedServices = new Set<string>();
+  /** Every overdue provider asks for this. Counting again each time doubles the cost of a large hold. */
+  #haveFallenSilent: boolean | null = null;
 
   /** Whether the fault may be on the way to Rollcall. One machine fails by itself, and one service may shrink. */
   get haveFallenSilent(): boolean {
+    return (this.#haveFallenSilent ??= this.#areEnoughSilent());
+  }
+
+  #areEnoughSilent(): boolean {
     const silent = this.#silent;
     let [silentMachines, machines] = [0, this.#uninterrupted.size];
     // A machine on which others were heard counts in proportion.
@@ -68,12 +74,14 @@ export class Machines {
   }
 
   addSilent({ host, service }: Place, isBack = false): void {
+    this.#haveFallenSilent = null;
     this.#silent.set(host, (this.#silent.get(host) ?? 0) + 1);
     this.#silentServices.add(service);
     if (isBack) this.#returned.add(host);
   }
 
   addUninterrupted({ host, service }: Place): void {
+    this.#haveFallenSilent = null;
     this.#uninterrupted.set(host, (this.#uninterrupted.get(host) ?? 0) + 1);
     this.#uninterruptedServices.add(service);
   }
@@ -266,6 +274,7 @@ function keyOf({ heardAt, missedAt, isClosed, isOfCheck }: Silence): string {
 }
 
 export function once<Value>(known: Map<string, Value>, key: string, find: () => Value): Value {
-  if (!known.has(key)) known.set(key, find());
-  return known.get(key)!;
+  let value = known.get(key);
+  if (value === undefined) known.set(key, (value = find()));
+  return value;
 }

@@ -8,6 +8,7 @@
 
 import { isInForce } from "../../../state/common/versions.ts";
 import type { Command, End, Mark } from "../../../state/machine/commands.ts";
+import { freshMs } from "../../../state/machine/expiry-view.ts";
 import { isSameTrouble, withSpan, type TroubleSpan } from "../../../state/registry/data/holds.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import type { Applier } from "../driver/applier.ts";
@@ -25,6 +26,9 @@ const noteEveryMs = 1_000;
 /** The pause between two evaluations while something is held. It grows with their work, so that requests get most of the core. */
 const pause = { msMin: 100, msMax: 2_000, workPerMs: 200 };
 
+/** While a large hold does not change, the pauses of all its parts together are this much longer, and the dead leave that late. */
+const extraMsMax = 900;
+
 export class Expiry {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
@@ -38,6 +42,8 @@ export class Expiry {
   #ends: End[] = [];
   #marks: Mark[] = [];
   #evaluations = 0;
+  /** How many evaluations in a row have ended nothing, and had this number of parts. */
+  #unchanged = { evaluations: 0, parts: 1 };
   #nextTickMs = 0;
   #nextEvaluationMs = 0;
   #nextNoteMs = 0;
@@ -98,7 +104,10 @@ export class Expiry {
   #decide(now: number, nowMs: number): Command | null {
     if (this.#ends.length + this.#marks.length === 0) {
       const found = this.#evaluate(now, nowMs);
-      if (found !== null) [this.#ends, this.#marks] = [[...found.ends], [...found.marks]];
+      if (found !== null) {
+        [this.#ends, this.#marks] = [[...found.ends], [...found.marks]];
+        this.#prolongPause(found, nowMs);
+      }
     }
     const ends = this.#ends.splice(0, registryLimits.expiriesPerEntry);
     const marks = this.#marks.splice(0, registryLimits.expiriesPerEntry - ends.length);
@@ -125,6 +134,22 @@ export class Expiry {
     const leastMs = found.keepsAny || found.ends.length === 0 ? pause.msMin : 0;
     this.#nextEvaluationMs = nowMs + Math.min(Math.max(leastMs, found.work / pause.workPerMs), pause.msMax);
     return found;
+  }
+
+  /**
+   * One end may lead to the next, and a new number of parts moves deadlines between them. After either, every part is
+   * evaluated once at the usual pace, so that the delays do not add up.
+   */
+  #prolongPause({ ends, parts }: Evaluation, nowMs: number): void {
+    const isSame = ends.length === 0 && parts === this.#unchanged.parts;
+    this.#unchanged = { evaluations: isSame ? this.#unchanged.evaluations + 1 : 0, parts };
+    if (this.#unchanged.evaluations < parts) return;
+    const { tickMs } = this.#options.settings.raft;
+    const usualMs = this.#nextEvaluationMs - nowMs;
+    // A small hold gets no extra pause. After `freshMs`, a new deadline would have to wait for its part.
+    const extraMs = Math.min(extraMsMax / parts, 10 * (usualMs - pause.msMin), freshMs - tickMs - usualMs);
+    // An idle leader would round each pause up to a tick.
+    if (extraMs > 0) this.#nextEvaluationMs += extraMs - (extraMs % tickMs);
   }
 
   /** During an upgrade the state machine still decides, and needs a note of each trouble for that. */

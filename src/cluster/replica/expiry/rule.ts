@@ -26,6 +26,8 @@ export interface Evaluation extends Decisions {
   readonly isAwaiting: boolean;
   /** In units of about 1 µs. */
   readonly work: number;
+  /** How many evaluations it takes to judge all deadlines. */
+  readonly parts: number;
 }
 
 /** What only the leader knows. */
@@ -62,6 +64,7 @@ class Rule {
   readonly #census: Census;
   readonly #locks: Locks;
   readonly #overdue: readonly Overdue[];
+  readonly #parts: number;
   readonly #held = new Map<Instance, Kept>();
   readonly #heldWithNamespace: (readonly [HoldCause, Case])[] = [];
   /** By service: the expiries of this evaluation, which its window does not have yet. */
@@ -80,7 +83,9 @@ class Rule {
     this.#lost = new LostTime(this.#troubles, now);
     this.#census = new Census(view, this.#lost, now);
     this.#locks = new Locks(view, this.#lost, this.#census, now);
-    this.#overdue = view.overdue(now, number);
+    const { deadlines, parts } = view.overdue(now, number);
+    this.#overdue = deadlines;
+    this.#parts = parts;
   }
 
   apply(): Evaluation {
@@ -96,6 +101,7 @@ class Rule {
       keepsAny: ends.length < this.#overdue.length,
       isAwaiting: ready.length < this.#overdue.length,
       work: this.#work,
+      parts: this.#parts,
     };
   }
 
