@@ -81,9 +81,10 @@ It is 2 if the benchmark could not be run to its end.
   xds          many gRPC programs that follow a service at one member, while its instances change
                  --clients N (10000)  --seconds N (20)
   scale        the built package with 40,000 watches on one member: its CPU at rest, and the most changes a second that
-               arrive in time; a service with 2,000 instances and 2,000 watches; a million instances that renew
-                 --requests streams,service,instances  --seconds N (20)  --count N  --members N (1, for the instances)
-                 --commit COMMIT (the working copy). Each step of streams takes half of --seconds
+               arrive in time; a service with 2,000 instances and 2,000 watches; a million instances that renew;
+               the latency of writes with 5,000 held instances, and without a hold
+                 --requests streams,service,instances,held  --seconds N (20)  --count N  --members N (1, for the instances)
+                 --commit COMMIT (the working copy). Each step of streams and of held takes half of --seconds
   storage      durable appends per second, and the time and memory of a restart
                  --seconds N (3)  --count INSTANCES (100000)
   snapshot-delay  event-loop lag while a member takes snapshots
