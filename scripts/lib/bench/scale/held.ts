@@ -13,6 +13,7 @@ import { registerMany } from "./register-many.ts";
 const writeEveryMs = 10;
 const warmUpSeconds = 4;
 const factorMax = 2;
+const ttlMs = 15_000;
 const hourMs = 3_600_000;
 
 export async function held(program: string, count: number, seconds: number): Promise<void> {
@@ -24,7 +25,8 @@ export async function held(program: string, count: number, seconds: number): Pro
     try {
       // Only providers that have renewed are held. Their last renewals are seconds apart, as in a real cut.
       await registerMany(pool, { ...fleet, ttlMs: hourMs });
-      await registerMany(pool, { ...fleet, ttlMs: 15_000, spreadMs: 3_000 });
+      await registerMany(pool, { ...fleet, ttlMs, spreadMs: 3_000 });
+      await warmUp(cluster, ttlMs);
       const withHold = await p90With(count, cluster, seconds);
       await registerMany(pool, { ...fleet, ttlMs: hourMs });
       const factor = withHold / (await p90With(0, cluster, seconds));
@@ -39,8 +41,7 @@ export async function held(program: string, count: number, seconds: number): Pro
 
 async function p90With(heldCount: number, cluster: BenchCluster, seconds: number): Promise<number> {
   const holdingLeader = async (): Promise<MemberProcess> => {
-    const leader = cluster.members[(await Promise.all(cluster.members.map(isLeader))).indexOf(true)];
-    if (leader === undefined) throw new Error("there is no leader");
+    const leader = await leaderOf(cluster);
     const found = await metric(leader, "rollcall_instances_suspect");
     if (found !== heldCount) throw new Error(`${found} instances are held instead of ${heldCount}`);
     return leader;
@@ -73,14 +74,32 @@ async function write(pool: Pool, seconds: number): Promise<Latencies> {
   const startMs = performance.now();
   for (let i = 0; i * writeEveryMs < seconds * 1_000; i += 1) {
     await sleep(Math.max(0, startMs + i * writeEveryMs - performance.now()));
-    const body = { host: "192.0.2.1", port: 80, ttlMs: hourMs, metadata: { write: String(i) } };
     const sentMs = performance.now();
-    const status = pool.ask(encode("PUT", "/v1/services/written/instances/one", body));
+    const status = pool.ask(aWrite(i));
     statuses.push(status.finally(() => latencies.add(performance.now() - sentMs)));
   }
   const failed = (await Promise.all(statuses)).find((status) => status !== 200 && status !== 201);
   if (failed !== undefined) throw new LimitReached(`a write was answered with ${failed}`);
   return latencies;
+}
+
+/** V8 optimises the path of a write after thousands of them. That would otherwise fall into the first measurement. */
+async function warmUp(cluster: BenchCluster, ms: number): Promise<void> {
+  const pool = new Pool((await leaderOf(cluster)).clientUrl, Infinity);
+  const endMs = performance.now() + ms;
+  while (performance.now() < endMs) await Promise.all([1, 2, 3].map((i) => pool.ask(aWrite(i))));
+  pool.close();
+}
+
+function aWrite(number: number): string {
+  const body = { host: "written", port: 80, ttlMs: hourMs, metadata: { write: String(number) } };
+  return encode("PUT", "/v1/services/written/instances/one", body);
+}
+
+async function leaderOf({ members }: BenchCluster): Promise<MemberProcess> {
+  const leader = members[(await Promise.all(members.map(isLeader))).indexOf(true)];
+  if (leader === undefined) throw new Error("there is no leader");
+  return leader;
 }
 
 async function isLeader(member: MemberProcess): Promise<boolean> {
