@@ -16,6 +16,8 @@ const harmless: readonly { readonly after: number; readonly literal: string }[] 
   { after: 8, literal: "number = 10" },
   // The size of the leader's sample, which no entry depends on.
   { after: 9, literal: "providers = 100" },
+  // The share of fresh deadlines in a part is in a variable with another name. Only the leader reads it.
+  { after: 10, literal: "inTurn = 2" },
 ];
 
 const advice =
