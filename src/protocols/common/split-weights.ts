@@ -34,8 +34,8 @@ interface Listing {
 }
 
 /**
- * The rule for writing back: a weight that a list has for the `present` instance now stands for the stored weight. A script
- * disables or enables instances with the weights that it read before, so the lists from before that count too.
+ * Keeps the stored weight if a program writes the weight that is listed for the `present` instance. A script may disable
+ * instances after it has read the list. So the weight is also compared with lists in which those instances are up.
  * `fieldOf` reads the field that is written, if the protocol has a second weight.
  */
 export function weightToStore(

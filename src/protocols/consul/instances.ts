@@ -226,7 +226,7 @@ export function nodeChecksJson(
   return [alive, ...checks];
 }
 
-/** The checks of a service or a node. Whatever else keeps calls from it is shown as one more check. */
+/** The checks of a service or a node. If it gets no calls for another reason, one more check shows that reason. */
 export function checksJson(instance: Instance): CheckJson[] {
   const { id, node } = factsOf(instance);
   const common = {

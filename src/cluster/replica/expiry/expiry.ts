@@ -26,7 +26,7 @@ const noteEveryMs = 1_000;
 /** The pause between two evaluations while something is held. It grows with their work, so that requests get most of the core. */
 const pause = { msMin: 100, msMax: 2_000, workPerMs: 200 };
 
-/** While a large hold does not change, the pauses of all its parts together are this much longer, and the dead leave that late. */
+/** The extra pause for one pass over a large hold that does not change. A dead provider may leave this much later. */
 const extraMsMax = 900;
 
 export class Expiry {

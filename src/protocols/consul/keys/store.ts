@@ -65,7 +65,7 @@ async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number>
     return revision ?? caller.view.revision;
   // As in current Consul, other keys do not end a wait for one absent key once it has begun.
   const followsStore = isOutdated() || (isEmpty && range.end !== undefined);
-  // See `path-names.ts`.
+  // If the path has a doubled slash, the key may also be created with that spelling. See `path-names.ts`.
   const written = call.names["written"];
   const alsoAwaited =
     written === undefined ? [] : [selectKeys(treeOf(Buffer.from(written).toString("latin1")))];
