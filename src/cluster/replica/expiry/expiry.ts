@@ -106,7 +106,8 @@ export class Expiry {
       const found = this.#evaluate(now, nowMs);
       if (found !== null) {
         [this.#ends, this.#marks] = [[...found.ends], [...found.marks]];
-        this.#prolongPause(found, nowMs);
+        const [usualMs, { tickMs }] = [this.#nextEvaluationMs - nowMs, this.#options.settings.raft];
+        if (this.#isSettledAfter(found)) this.#nextEvaluationMs += extraPauseMs(usualMs, found.parts, tickMs);
       }
     }
     const ends = this.#ends.splice(0, registryLimits.expiriesPerEntry);
@@ -137,19 +138,13 @@ export class Expiry {
   }
 
   /**
-   * One end may lead to the next, and a new number of parts moves deadlines between them. After either, every part is
-   * evaluated once at the usual pace, so that the delays do not add up.
+   * Counts the evaluation, and says whether every part has now been evaluated without a change. One end may lead to the
+   * next, and a new number of parts moves deadlines between them. Extra pauses at such times would add up.
    */
-  #prolongPause({ ends, parts }: Evaluation, nowMs: number): void {
+  #isSettledAfter({ ends, parts }: Evaluation): boolean {
     const isSame = ends.length === 0 && parts === this.#unchanged.parts;
     this.#unchanged = { evaluations: isSame ? this.#unchanged.evaluations + 1 : 0, parts };
-    if (this.#unchanged.evaluations < parts) return;
-    const { tickMs } = this.#options.settings.raft;
-    const usualMs = this.#nextEvaluationMs - nowMs;
-    // A small hold gets no extra pause. After `freshMs`, a new deadline would have to wait for its part.
-    const extraMs = Math.min(extraMsMax / parts, 10 * (usualMs - pause.msMin), freshMs - tickMs - usualMs);
-    // An idle leader would round each pause up to a tick.
-    if (extraMs > 0) this.#nextEvaluationMs += extraMs - (extraMs % tickMs);
+    return this.#unchanged.evaluations >= parts;
   }
 
   /** During an upgrade the state machine still decides, and needs a note of each trouble for that. */
@@ -189,4 +184,17 @@ export class Expiry {
       ...(hasSpans && { span }),
     }));
   }
+}
+
+/** What a hold that does not change adds to the usual pause after each of its parts. */
+function extraPauseMs(usualMs: number, parts: number, tickMs: number): number {
+  const extraMs = Math.min(
+    extraMsMax / parts,
+    // A small hold has the shortest usual pause, and so gets nothing.
+    10 * (usualMs - pause.msMin),
+    // After `freshMs`, a new deadline would have to wait for its part.
+    freshMs - tickMs - usualMs,
+  );
+  // Whole ticks, because an idle leader would round each pause up.
+  return Math.max(Math.floor(extraMs / tickMs), 0) * tickMs;
 }
