@@ -423,9 +423,11 @@ function sum(numbers: readonly number[]): number {
   return numbers.reduce((all, one) => all + one, 0);
 }
 
-describe.each(fc.sample(fc.record({ fleet: fleets, shares: splits }), { seed: 1, numRuns: 20 }))(
+const samples = fc.sample(fc.record({ fleet: fleets, shares: splits }), { seed: 1, numRuns: 20 });
+
+describe.each(samples.map((sample, i) => ({ ...sample, tier: i < 4 ? "" : " (long)" })))(
   "random fleet %#",
-  ({ fleet, shares }) => {
+  ({ fleet, shares, tier }) => {
     async function serveFleet() {
       const served = await serveWeb();
       for (const { id, ...instance } of fleet) await served.register(id, { host, ...instance });
@@ -435,7 +437,7 @@ describe.each(fc.sample(fc.record({ fleet: fleets, shares: splits }), { seed: 1,
       .filter(({ status, weight }) => status === "up" && weight > 0)
       .map(({ port }) => port);
 
-    test("lists have legal weights, the same callable instances and the same metadata, with and without a split", async () => {
+    test(`lists have legal weights, the same callable instances and the same metadata, with and without a split${tier}`, async () => {
       const { nacos, consul, resolver, split } = await serveFleet();
       const look = async (): Promise<object> => {
         const [hosts, entries] = [await nacos(), await consul()];
@@ -457,7 +459,7 @@ describe.each(fc.sample(fc.record({ fleet: fleets, shares: splits }), { seed: 1,
       expect(await look()).toEqual(before);
     });
 
-    test("a listed weight that is written back changes nothing, and the weight 0 is stored", async () => {
+    test(`a listed weight that is written back changes nothing, and the weight 0 is stored${tier}`, async () => {
       const { ask, url, put } = await serveWeb();
       const write = async (
         method: string,
