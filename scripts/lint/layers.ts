@@ -231,6 +231,7 @@ export const unlimitedUsers: Readonly<Record<string, string>> = {
   "common/records.ts": "the gateways' own records",
   "common/regions.ts": "every token may know the names of the regions",
   "common/keys/consumer-keys.ts": "finds out which service a range of keys stands for",
+  "consul/keys/spelling.ts": "all writers of one path must choose the same key",
   "consul/lookup.ts": "every token may read the nodes of its services",
   "consul/registration.ts": "a registration keeps the probes and services that it does not change",
   "etcd/queue.ts": "a client that has lost its token leaves the queue of a lock",

@@ -43,7 +43,7 @@ import type { Slot } from "./slot.ts";
 import { timeouts } from "./limits.ts";
 import { originOf, type Identity, type CallerIdentity } from "./identity.ts";
 import { accessTokenOf, type Tokens } from "./tokens.ts";
-import { errorOfFailure, type Retries } from "./update.ts";
+import { errorOfFailure, unlessKeys, type Retries } from "./update.ts";
 import { hasTimeToSpare, RenewalRounds, roundMs } from "./renewal-rounds.ts";
 import type { Deadline } from "../state/registry/view.ts";
 import { View } from "./view.ts";
@@ -243,9 +243,9 @@ export class AdmittedCaller implements Caller {
 
   async attempt(
     command: Command,
-    { timeoutMs = timeouts.writeMsDefault, idempotencyKey = null }: WriteLimits = {},
+    { timeoutMs = timeouts.writeMsDefault, idempotencyKey = null, absentKeys }: WriteLimits = {},
   ): Promise<CommandResult> {
-    const limited = this.rights === Rights.all ? command : this.#permitted(command);
+    const limited = unlessKeys(this.rights === Rights.all ? command : this.#permitted(command), absentKeys);
     // A renewal that followed its deregistration would fail, and its client would register again.
     this.core.shared(RenewalRounds).hurry(this.request.address);
     if (this.#host.pause.isRecent) await this.#mustStillWait();

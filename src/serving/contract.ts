@@ -224,6 +224,8 @@ export interface WriteLimits {
   /** For the whole write, including the wait for a leader, milliseconds. */
   readonly timeoutMs?: number;
   readonly idempotencyKey?: string | null;
+  /** For a transaction: keys that must not exist. The gateway names them, so the token needs no right on them. */
+  readonly absentKeys?: readonly string[];
 }
 
 type Conditions = "session" | "ifAbsent" | "ifRevision";

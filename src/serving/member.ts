@@ -36,6 +36,7 @@ export type MemberFacts = Pick<
   | "staleMs"
   | "delaysReads"
   | "hasJustRestarted"
+  | "commonProtocol"
   | "downReason"
   | "clusterNow"
   | "cluster"

@@ -8,6 +8,7 @@ import { RollcallError, type ErrorCode } from "../base/lib/errors.ts";
 import type { Failure } from "../state/common/failure.ts";
 import type { Comparison, Operation } from "../state/keyspace/model.ts";
 import type { KeyspaceView } from "../state/keyspace/view.ts";
+import type { Command } from "../state/machine/commands.ts";
 import type { Caller, WriteLimits } from "./contract.ts";
 
 /** A write has met another change. This member has applied that change by now, so a new attempt decides differently. */
@@ -31,6 +32,13 @@ export function errorOfFailure({ code, detail, revision }: Failure): RollcallErr
 /** Holds if nobody has written the key since this member read it. */
 export function isUnchanged(keyspace: KeyspaceView, name: string): Comparison & { readonly value: number } {
   return { name, target: "modRevision", is: "=", value: keyspace.key(name)?.modRevision ?? 0 };
+}
+
+/** The transaction, on the further condition that none of these keys exists. */
+export function unlessKeys(command: Command, names: readonly string[] | undefined): Command {
+  if (!names?.length || command.kind !== "transaction") return command;
+  const areAbsent = names.map((name): Comparison => ({ name, target: "modRevision", is: "=", value: 0 }));
+  return { ...command, compare: [...command.compare, ...areAbsent] };
 }
 
 /** Commits the operations, and resolves with their revision. Throws a Conflict if a comparison does not hold. */

@@ -41,6 +41,8 @@ export class LocalMember implements RegistryMember {
   registry = new Machine();
   /** Of the next commands. An earlier one: as in a cluster that is not upgraded yet. */
   commandVersion = commandVersion;
+  /** A number: as beside members that speak this version of the peer protocol. */
+  peerProtocol = Infinity;
   /** The errors for the next writes and renewals, in this order. */
   readonly refusals: RollcallError[] = [];
   /** The number of reads that were allowed. */
@@ -241,6 +243,10 @@ export class LocalMember implements RegistryMember {
 
   hasJustRestarted(): boolean {
     return this.starting;
+  }
+
+  commonProtocol(): number {
+    return this.peerProtocol;
   }
 
   delaysReads(): boolean {

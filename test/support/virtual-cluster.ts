@@ -267,7 +267,12 @@ export class VirtualCluster {
       connection: (id) => {
         const peer = handlerOf(id);
         const commandVersion = peer?.commandVersions.known ?? null;
-        return { connected: peer !== null && this.canDial(id, self), version: "0.0.0", commandVersion };
+        return {
+          connected: peer !== null && this.canDial(id, self),
+          version: "0.0.0",
+          commandVersion,
+          protocol: null,
+        };
       },
     };
   }

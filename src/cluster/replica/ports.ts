@@ -365,6 +365,8 @@ export interface PeerConnection {
   readonly version: string | null;
   /** The newest version of the commands that it knows; null before the first connection. */
   readonly commandVersion: number | null;
+  /** The newest version of the peer protocol that it speaks; null before the first connection. */
+  readonly protocol: number | null;
 }
 
 /** Which commands a member has to know, and which it knows. Members exchange this when they connect. */

@@ -384,6 +384,10 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.#clients.areReturning;
   }
 
+  commonProtocol(): number {
+    return this.#upgrades.commonProtocol;
+  }
+
   delaysReads(): boolean {
     return this.reads.isStarting;
   }

@@ -260,6 +260,7 @@ export class HttpPeerNetwork implements PeerNetwork {
       connected: link?.isConnected ?? false,
       version: link?.version ?? null,
       commandVersion: link?.commandVersion ?? null,
+      protocol: link?.protocol ?? null,
     };
   }
 

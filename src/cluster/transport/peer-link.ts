@@ -56,6 +56,7 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   #seenIncarnation: string | null = null;
   #version: string | null = null;
   #commandVersion: number | null = null;
+  #protocol: number | null = null;
   #roundTripMs: number | null = null;
   /** The peer's last link heartbeat, to be echoed, and when it came by this member's clock. */
   #lastHeartbeat: { readonly sentAt: number; readonly receivedAt: number } | null = null;
@@ -98,6 +99,11 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   /** The newest version of the commands that the peer knows; null before the first connection. */
   get commandVersion(): number | null {
     return this.#commandVersion;
+  }
+
+  /** The newest version of the protocol that the peer speaks; null before the first connection. */
+  get protocol(): number | null {
+    return this.#protocol;
   }
 
   /** The last round trip on the control streams, milliseconds; null before the first. */
@@ -252,10 +258,11 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     return target;
   }
 
-  streamOpened(channel: Channel, { version, commands, incarnation }: Handshake): void {
+  streamOpened(channel: Channel, { version, commands, protocol, incarnation }: Handshake): void {
     const { problems, logger } = this.#options;
     this.#version = version;
     this.#commandVersion = commands.known;
+    this.#protocol = protocol.max;
     this.#seenIncarnation = incarnation;
     problems.clear(this.id, `${channel} stream`);
     if (channel !== "control") return;

@@ -43,7 +43,12 @@ test("messages arrive once and in order over the streams", async () => {
   await eventually("both are connected", () => areConnected(n1, n2));
   await exchangeInOrder(n1, n2, 300);
   expect(n1.handler.unreachables).toEqual([]);
-  expect(n1.network.connection("n2")).toEqual({ connected: true, version: "0.0.1", commandVersion: 1 });
+  expect(n1.network.connection("n2")).toEqual({
+    connected: true,
+    version: "0.0.1",
+    commandVersion: 1,
+    protocol: 4,
+  });
 });
 
 test("messages go by POST while streams are blocked", async () => {

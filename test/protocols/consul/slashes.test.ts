@@ -1,6 +1,6 @@
 /** Paths with a doubled slash. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { aToken } from "../../guarantees/world.ts";
 import { serveConsul } from "./serve-consul.ts";
 
@@ -22,7 +22,15 @@ async function serveKeys(...names: string[]) {
     "admin",
     names.map((Key) => ({ KV: { Verb: "set", Key, Value: btoa(Key) } })),
   );
-  return { consul, ask, keys: async () => (await ask("GET", "/kv?keys")).json };
+  /** Opens a session. The function gives `true`, `false`, or the text of an error. */
+  const lockAs = async (token: string) => {
+    const { ID } = (await ask("PUT", "/session/create", token, { TTL: "1m" })).json as { ID: string };
+    return async (key: string): Promise<unknown> => {
+      const { json, text } = await ask("PUT", `/kv/${key}?acquire=${ID}`, token);
+      return json ?? text;
+    };
+  };
+  return { consul, ask, lockAs, keys: async () => (await ask("GET", "/kv?keys")).json };
 }
 
 test("a doubled slash reads and writes the key with a single one", async () => {
@@ -66,26 +74,88 @@ test("rights are checked on the key that is finally used", async () => {
   const { ask, keys } = await serveKeys("q/r", "q/secret");
   for (const method of ["GET", "PUT", "DELETE"])
     expect((await ask(method, "/kv/q//secret", "single")).status).toBe(403);
-  expect((await ask("GET", "/kv/q//secret", "double")).status).toBe(404);
-  await ask("DELETE", "/kv/q//?recurse", "double");
-  await ask("PUT", "/kv/q//r", "double", "own");
-  expect(await keys()).toEqual(["q//r", "q/r", "q/secret"]);
-  expect((await ask("GET", "/kv/q//r?raw", "double")).text).toBe("own");
   expect((await ask("GET", "/kv/q//r?raw", "single")).text).toBe("q/r");
+  expect((await ask("GET", "/kv/q//secret", "double")).status).toBe(404);
+  for (const path of ["/kv/q//secret", "/kv/q//?recurse"])
+    expect((await ask("DELETE", path, "double")).status).toBe(403);
+  await ask("PUT", "/kv/q//own", "double", "own");
+  expect(await keys()).toEqual(["q//own", "q/r", "q/secret"]);
+  expect((await ask("GET", "/kv/q//own?raw", "double")).text).toBe("own");
   expect((await ask("GET", "/kv?keys", "")).status).toBe(404);
 });
 
-test("a lock with a doubled slash has one holder, whichever spelling the tokens cover, and its watcher sees it", async () => {
-  const { ask, keys } = await serveKeys("other");
+test("a new lock is one key under both spellings, beside the other keys of its folder", async () => {
+  const { ask, keys, lockAs } = await serveKeys("q/other");
+  const [first, second] = [await lockAs("single"), await lockAs("admin")];
+  expect([await first("q//r"), await second("q/r"), await second("q//r")]).toEqual([true, false, false]);
+  expect(await keys()).toEqual(["q/other", "q/r"]);
+  expect((await ask("GET", "/kv/q//?keys")).json).toEqual(["q/other", "q/r"]);
+});
+
+test("a token for the doubled slash is refused a lock that exists with a single one", async () => {
+  const { keys, lockAs } = await serveKeys("other");
+  expect(await (await lockAs("admin"))("q//lock")).toBe(true);
+  expect(await (await lockAs("double"))("q//lock")).toContain("q/lock");
+  expect(await keys()).toEqual(["other", "q/lock"]);
+});
+
+test.each([
+  ["acquire", "admin", "double"],
+  ["acquire", "double", "admin"],
+  ["cas", "admin", "double"],
+  ["cas", "double", "admin"],
+])(
+  "of two simultaneous %s that choose different spellings, only the first creates its key (%s, %s)",
+  async (verb, ...names) => {
+    const { consul, ask, keys, lockAs } = await serveKeys("other");
+    const create = (token: string) => async (key: string) =>
+      (await ask("PUT", `/kv/${key}?cas=0`, token)).json as unknown;
+    const writers = await Promise.all(
+      names.map(async (token) => (verb === "cas" ? create(token) : lockAs(token))),
+    );
+    const submit = vi.spyOn(consul.member, "submit");
+    consul.member.held = [];
+    const results: Promise<unknown>[] = [];
+    for (const write of writers) {
+      results.push(write("q//lock"));
+      await expect.poll(() => submit.mock.calls.length).toBe(results.length);
+    }
+    consul.member.release();
+    expect(await Promise.all(results)).toEqual([true, false]);
+    expect(await keys()).toEqual(["other", names[0] === "admin" ? "q/lock" : "q//lock"]);
+  },
+);
+
+test("two keys that are stored with both spellings stay two locks", async () => {
+  const { lockAs } = await serveKeys("q//lock", "q/lock");
+  expect([await (await lockAs("admin"))("q/lock"), await (await lockAs("admin"))("q//lock")]).toEqual([
+    true,
+    true,
+  ]);
+});
+
+test("beside an older member, a new key keeps its slashes, and a stored one is found", async () => {
+  const { consul, ask, keys } = await serveKeys("app/db");
+  consul.member.peerProtocol = 3;
+  await ask("PUT", "/kv/app//db", "admin", "new");
+  await ask("PUT", "/kv/q//lock");
+  expect(await keys()).toEqual(["app/db", "q//lock"]);
+  expect((await ask("GET", "/kv/app//db?raw")).text).toBe("new");
+});
+
+test.each([
+  ["admin", "q/lock"],
+  ["double", "q//lock"],
+])("a blocking query ends when the token %s creates the key as %s", async (token, Key) => {
+  const { consul, ask, lockAs } = await serveKeys("other");
+  const lock = await lockAs(token);
   const { index } = await ask("GET", "/kv/q//lock");
+  const before = consul.member.reads;
   const waiting = ask("GET", `/kv/q//lock?index=${index}&wait=1m`);
-  const acquire = async (token: string): Promise<unknown> => {
-    const { ID } = (await ask("PUT", "/session/create", token, { TTL: "1m" })).json as { ID: string };
-    return (await ask("PUT", `/kv/q//lock?acquire=${ID}`, token)).json;
-  };
-  expect([await acquire("admin"), await acquire("double")]).toEqual([true, false]);
-  expect((await waiting).json).toMatchObject([{ Key: "q//lock" }]);
-  expect(await keys()).toEqual(["other", "q//lock"]);
+  await expect.poll(() => consul.member.reads).toBeGreaterThan(before);
+  await lock("q//lock");
+  const { json, index: after } = await waiting;
+  expect(json).toMatchObject([{ Key, ModifyIndex: after }]);
 });
 
 test("services and checks are found with a doubled slash, by tokens that cover them", async () => {

@@ -44,6 +44,13 @@ export class Upgrades {
     return "the last member was upgraded just now; try again";
   }
 
+  /** See `RegistryMember.commonProtocol`. */
+  get commonProtocol(): number {
+    const { self, ports } = this.#options;
+    const peers = this.#driver.core.membership.members.filter(({ id }) => id !== self.id);
+    return Math.min(...peers.map(({ id }) => ports.peers.connection(id).protocol ?? 0));
+  }
+
   /** Once a turn: raises the version on the leader. */
   tick(): void {
     const { registry } = this.#applier;

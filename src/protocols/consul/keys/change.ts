@@ -31,6 +31,7 @@ import {
 } from "./entry.ts";
 import { LockDelays } from "./lock-delay.ts";
 import { sessionDataOf } from "./session-data.ts";
+import { isStored } from "./spelling.ts";
 
 /** The names are those of https://developer.hashicorp.com/consul/api-docs/txn#kv-operations */
 export const verbs = [
@@ -53,6 +54,8 @@ export interface Change {
   readonly verb: (typeof verbs)[number];
   /** The bytes of the key, without the root. */
   readonly name: string;
+  /** Of a path with a doubled slash. `cas` and `lock` create no key while it exists, so that a lock has one holder. */
+  readonly otherSpelling?: string;
   readonly value: Uint8Array;
   readonly flags: bigint;
   /** From `revisionOf`. For the verbs that compare it. */
@@ -114,7 +117,10 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
     );
     // After a conflict this member has applied the transaction, so the next attempt sees the new state.
     [isCurrent, hasLost] = [true, true];
-    const revision = await writeIf(caller, compare, success);
+    const absentKeys = changes
+      .flatMap((change) => rivalOf(caller, change) ?? [])
+      .map((name) => keyRoots.consul + name);
+    const revision = await writeIf(caller, compare, success, { absentKeys });
     return { refused, shown: shown.map((entries) => entries.map(at(revision))), hasWritten: true };
   };
   return caller.update(keyRoots.consul + changes[0]?.name, attempt);
@@ -268,9 +274,17 @@ function find({ view }: Caller, name: string): Entry | null {
   return key === null ? null : entryOf(key);
 }
 
+/** The key that must not exist, if this change would create another spelling of it. */
+function rivalOf(caller: Caller, { verb, name, otherSpelling }: Change): string | null {
+  if (otherSpelling === undefined || (verb !== "cas" && verb !== "lock")) return null;
+  return isStored(caller, name) ? null : otherSpelling;
+}
+
 function decide(caller: Caller, change: Change, present: Entry | null): Decision {
   const { verb, revision, session } = change;
   const unchanged = { operations: [], after: present };
+  const rival = rivalOf(caller, change);
+  if (rival !== null && isStored(caller, rival)) return refusal(change, "exists in another spelling");
   switch (verb) {
     case "set":
       return write(caller, change, present);
@@ -350,6 +364,6 @@ function write(
 }
 
 /** All keys that begin with the prefix. */
-export function treeOf(prefix: string): { readonly name: string; readonly end: string } {
+function treeOf(prefix: string): { readonly name: string; readonly end: string } {
   return prefixRange(keyRoots.consul + prefix);
 }

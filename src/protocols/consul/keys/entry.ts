@@ -100,6 +100,11 @@ export function entriesOf(keys: readonly Key[]): IteratorObject<Entry> {
   throw new RollcallError("too_large", `These keys take ${bytes} bytes. Ask for a longer prefix.`);
 }
 
+/** A name is stored as its UTF-8 bytes, with one character for each byte. */
+export function nameBytes(text: string): string {
+  return Buffer.from(text).toString("latin1");
+}
+
 export function nameText(name: string): string {
   return Buffer.from(name, "latin1").toString();
 }

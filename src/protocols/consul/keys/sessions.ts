@@ -23,6 +23,7 @@ import { durationMs } from "../go-values.ts";
 import { agentNode, findOn, nodeNamed } from "../lookup.ts";
 import { isSameName } from "../machine.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
+import { nameBytes } from "./entry.ts";
 import { lockDelayMsMax } from "./lock-delay.ts";
 import { failingCheck, holderOf, sessionDataOf, type SessionData } from "./session-data.ts";
 
@@ -172,7 +173,7 @@ async function respondWithSessions(call: ConsulCall, listed: () => readonly Leas
 }
 
 function leaseIdIn({ names }: ConsulCall): string {
-  return keyRoots.consul + Buffer.from(names["id"] ?? "").toString("latin1");
+  return keyRoots.consul + nameBytes(names["id"] ?? "");
 }
 
 function sessionJson(lease: Lease) {

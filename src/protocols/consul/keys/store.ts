@@ -1,5 +1,6 @@
 /** Consul's key-value store: https://developer.hashicorp.com/consul/api-docs/kv */
 
+import type { Caller } from "../../../serving/contract.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { readBytes } from "../../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
@@ -11,10 +12,11 @@ import { anyKey } from "../../../serving/follow/selection.ts";
 import { catchesUp, queryHeaders, seenRevision, waitMsOf } from "../blocking.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
-import { changeKeys, setKey, revisionOf, treeOf, type Change } from "./change.ts";
+import { changeKeys, setKey, revisionOf, type Change } from "./change.ts";
 import { EmptyWaits } from "./empty-waits.ts";
-import { entriesOf, entryJson, entryOf, keysIn, nameText, valueBytesMax } from "./entry.ts";
+import { entriesOf, entryJson, entryOf, keysIn, nameBytes, nameText, valueBytesMax } from "./entry.ts";
 import { RecentChanges } from "./recent-changes.ts";
+import { meantKey, rangeOf, writtenName, type MeantKey } from "./spelling.ts";
 
 /**
  * Spring keeps the first index of an empty prefix for ever. A client with an index of this age sets its own pace, so it
@@ -24,11 +26,14 @@ const oldIndexMs = 10_000;
 
 export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
   const isList = hasFlag(call, "keys");
-  const name = nameIn(call);
-  if (name === "" && !isList && !hasFlag(call, "recurse")) throw wrong("key", "is missing from the path");
-  const range: KeyRange =
-    isList || hasFlag(call, "recurse") ? treeOf(name) : { name: keyRoots.consul + name };
-  const headers = queryHeaders(call, await revisionAfter(call, range));
+  const asked = meantKey(call);
+  if (asked.name === "" && !isList && !hasFlag(call, "recurse"))
+    throw wrong("key", "is missing from the path");
+  const revision = await revisionAfter(call, asked);
+  // The other spelling may have been created during a blocking query.
+  const { name } = meantKey(call);
+  const range = rangeOf(call, name);
+  const headers = queryHeaders(call, name === asked.name ? revision : presentRevision(call.caller, range));
   const keys = keysIn(call.caller.view, range);
   recordConsumer(call.caller, range);
   if (keys.length === 0 && isList && name === "") return json(200, [], headers);
@@ -48,38 +53,43 @@ export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
  * revision, because libkv sends it back in `cas`. Otherwise the response has all changes up to the revision, which
  * stays the same after a wait that timed out, unless there are no keys.
  */
-async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number> {
+async function revisionAfter(call: ConsulCall, { name, otherSpelling }: MeantKey): Promise<number> {
   const { caller } = call;
-  const keyRevision = (): number | null =>
-    range.end === undefined ? (caller.view.key(range.name)?.modRevision ?? null) : null;
+  const range = rangeOf(call, name);
   const seen = seenRevision(call);
   const isWaiting = seen !== null && (await catchesUp(call, [anyKey()], () => caller.view.revision >= seen));
-  const revision = keyRevision();
-  if (!isWaiting) return revision ?? caller.view.revision;
+  if (!isWaiting) return presentRevision(caller, range);
   const changes = caller.core.shared(RecentChanges);
   const newest = keysIn(caller.view, range).reduce((max, key) => Math.max(max, key.modRevision), -1);
   const isEmpty = newest < 0;
   const isOutdated = (): boolean => isEmpty && changes.storeRevision > seen;
-  const hasMissed = newest > seen || (revision === null && changes.hasListChanged(range, seen));
+  const hasMissed =
+    newest > seen || (keyRevision(caller, range) === null && changes.hasListChanged(range, seen));
   if (hasMissed || (isOutdated() && caller.member.clusterNow() - caller.view.timeOf(seen) >= oldIndexMs))
-    return revision ?? caller.view.revision;
+    return presentRevision(caller, range);
   // As in current Consul, other keys do not end a wait for one absent key once it has begun.
   const followsStore = isOutdated() || (isEmpty && range.end !== undefined);
-  // If the path has a doubled slash, the key may also be created with that spelling. See `path-names.ts`.
-  const written = call.names["written"];
-  const alsoAwaited =
-    written === undefined ? [] : [selectKeys(treeOf(Buffer.from(written).toString("latin1")))];
+  const ranges = otherSpelling === undefined || !isEmpty ? [range] : [range, rangeOf(call, otherSpelling)];
   const end = await waitFor(caller, {
-    awaited: [selectKeys(range), ...alsoAwaited],
+    awaited: ranges.map((one) => selectKeys(one)),
     waitMs: call.exchange.startedAtMs + waitMsOf(call) - performance.now(),
     ...(followsStore && { endsEarly: (end) => caller.core.shared(EmptyWaits).add(seen, end) }),
   });
-  return keyRevision() ?? (end === "met" || isOutdated() ? caller.view.revision : seen);
+  return keyRevision(caller, range) ?? (end === "met" || isOutdated() ? caller.view.revision : seen);
+}
+
+function presentRevision(caller: Caller, range: KeyRange): number {
+  return keyRevision(caller, range) ?? caller.view.revision;
+}
+
+/** Null for a list, and for an absent key. */
+function keyRevision({ view }: Caller, range: KeyRange): number | null {
+  return range.end === undefined ? (view.key(range.name)?.modRevision ?? null) : null;
 }
 
 /** The names up to the next separator after the prefix, each once. */
 function folders(keys: readonly Key[], prefix: string, separator: string): Iterable<string | undefined> {
-  const separatorBytes = Buffer.from(separator).toString("latin1");
+  const separatorBytes = nameBytes(separator);
   const seen = new Set<string>();
   return keys.values().map(({ name }) => {
     const end = separator === "" ? -1 : name.indexOf(separatorBytes, prefix.length);
@@ -122,14 +132,18 @@ async function change(
   given: Pick<Change, "verb"> & Partial<Change>,
 ): Promise<HttpResponse> {
   const { query } = call;
-  const name = nameIn(call);
-  if (name === "" && given.verb !== "delete-tree") throw wrong("key", "is missing from the path");
+  // This member may not know yet which spelling is stored.
+  if (meantKey(call).otherSpelling !== undefined) await call.caller.read({ consistency: "linearizable" });
+  const key = meantKey(call);
+  // `app/$UNSET/db` must not delete all of `app/db`, unless it would in Consul too.
+  if (given.verb === "delete-tree" && key.name !== writtenName(call)) return redirectToKey(call, key.name);
+  if (key.name === "" && given.verb !== "delete-tree") throw wrong("key", "is missing from the path");
   const flags = query.get("flags") ?? "0";
   const index = Number(query.get("cas") ?? 0);
   if (!isFlags(flags)) throw wrong("flags", "must be a whole number of 64 bits");
   if (!Number.isInteger(index) || index < 0) throw wrong("cas", "must be a whole number");
   const defaults = {
-    name,
+    ...key,
     value: Buffer.alloc(0),
     flags: BigInt(flags),
     revision: revisionOf(index),
@@ -148,8 +162,9 @@ export function isFlags(text: string): boolean {
   return /^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n;
 }
 
-function nameIn({ names }: ConsulCall): string {
-  return Buffer.from(names["key"] ?? "").toString("latin1");
+function redirectToKey({ query }: ConsulCall, name: string): HttpResponse {
+  const Location = `/v1/kv/${nameText(name).split("/").map(encodeURIComponent).join("/")}?${query.toString()}`;
+  return { kind: "whole", status: 301, headers: { Location }, content: null };
 }
 
 function wrong(pointer: string, detail: string): Error {

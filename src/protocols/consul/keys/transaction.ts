@@ -11,7 +11,7 @@ import { bodyCounts } from "../definition-fields.ts";
 import { fields, textField } from "../fields.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
-import { entryJson } from "./entry.ts";
+import { entryJson, nameBytes } from "./entry.ts";
 import { isFlags } from "./store.ts";
 
 /** As in Consul. */
@@ -42,7 +42,7 @@ export async function transact(call: ConsulCall): Promise<HttpResponse> {
   const body = parseForeignJson((await readBytes(call.exchange, limits)).toString(), jsonRules);
   const changes = parseWith(operations, body).map(({ KV }): Change => ({
     verb: KV.Verb,
-    name: Buffer.from(KV.Key).toString("latin1"),
+    name: nameBytes(KV.Key),
     value: Buffer.from(KV.Value, "base64"),
     flags: BigInt(KV.Flags ?? 0),
     revision: revisionOf(KV.Index ?? 0),

@@ -1,0 +1,62 @@
+/**
+ * The key that a path means. A path with a doubled slash has two spellings: the written one, and Consul's with single
+ * slashes. It means the spelling that is stored, and the written one if both are.
+ */
+
+import { nameWithSingleSlashes } from "../../../base/lib/slashes.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import { keyResource } from "../../../serving/key-resources.ts";
+import { keyRoots, prefixRange, type KeyRange } from "../../../state/keyspace/model.ts";
+import { hasFlag, type ConsulCall } from "../call.ts";
+import { nameBytes } from "./entry.ts";
+
+/** Members that speak an earlier version of the peer protocol take every path as it is written. */
+const singleSlashesProtocol = 4;
+
+/** Names are bytes, without the root. */
+export interface MeantKey {
+  readonly name: string;
+  /** Only for a path with a doubled slash. */
+  readonly otherSpelling?: string;
+}
+
+export function writtenName({ names }: ConsulCall): string {
+  return nameBytes(names["key"] ?? "");
+}
+
+export function meantKey(call: ConsulCall): MeantKey {
+  const written = writtenName(call);
+  if (!written.startsWith("/") && !written.includes("//")) return { name: written };
+  const single = nameWithSingleSlashes(written);
+  return keepsSlashes(call, written, single)
+    ? { name: written, otherSpelling: single }
+    : { name: single, otherSpelling: written };
+}
+
+function keepsSlashes(call: ConsulCall, written: string, single: string): boolean {
+  const { caller, exchange } = call;
+  // All writers must choose the same key, whichever spelling their tokens cover.
+  const view = exchange.isRead ? caller.view : caller.core.own.view;
+  const has = (range: KeyRange): boolean => Boolean(view.keys(range, { limit: 1 })?.count);
+  if (has(rangeOf(call, written))) return true;
+  if (has(rangeOf(call, single))) return false;
+  // Neither is stored. The written spelling stays where keys, older members or the token's grant use it.
+  const folder = written.slice(0, `/${written}`.lastIndexOf("//") + 1);
+  const isGranted = (name: string): boolean => caller.rights.sees(keyResource(keyRoots.consul + name)!);
+  return (
+    has(prefixRange(keyRoots.consul + folder)) ||
+    caller.member.commonProtocol() < singleSlashesProtocol ||
+    (isGranted(written) && !isGranted(single))
+  );
+}
+
+/** The key with this name, or for a list, all keys that begin with it. */
+export function rangeOf(call: ConsulCall, name: string): KeyRange {
+  const stored = keyRoots.consul + name;
+  return hasFlag(call, "recurse") || hasFlag(call, "keys") ? prefixRange(stored) : { name: stored };
+}
+
+/** Also if the caller's token does not cover the key. */
+export function isStored({ core }: Caller, name: string): boolean {
+  return core.own.view.key(keyRoots.consul + name) !== null;
+}
