@@ -244,7 +244,8 @@ each backup.`,
 
 const introduction = `# Limits
 
-A request that exceeds a limit is rejected with an error that names it. The limits hold for all protocols. A protocol's
+A request that exceeds a limit is rejected with an error that names it. The limits hold for all protocols, but a TTL
+that Eureka, Nacos or a Consul session asks for is shortened to the longest TTL without an error. A protocol's
 own page lists any further limits, and [Performance](performance.md) has the measured capacity of a member.`;
 
 test("src/manual/limits.md has the limits that the code enforces", async () => {

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { renderManual, renderPage } from "../../scripts/lib/manual.ts";
 import { codes, helpAddress, type Code } from "../../src/api/diagnosis/verdict.ts";
+import { kindOfAction } from "../../src/base/lib/audit.ts";
 import { manualAddress } from "../../src/base/lib/manual.ts";
 
 const read = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
@@ -20,6 +21,20 @@ test("every problem has a section, which begins with its severity", () => {
   const severities = [...sections].map(([, code, severity = ""]) => [code, severity.toLowerCase()]);
   expect(Object.fromEntries(severities)).toEqual(codes);
   expect(addresses).toEqual(expect.arrayContaining((Object.keys(codes) as Code[]).map(helpAddress)));
+});
+
+test("the page on the audit trail lists every action under its kind", () => {
+  const [, table = ""] = /\| Kind \| Actions.*\n.*\n((?:\|.*\n)+)/.exec(read("src/manual/audit.md"))!;
+  let kind = "";
+  const listed = table
+    .trim()
+    .split("\n")
+    .flatMap((row) => {
+      const [, kinds = "", actions = ""] = row.split("|");
+      kind = /`(\w+)`/.exec(kinds)?.[1] ?? kind;
+      return Array.from(actions.matchAll(/`([\w.]+)`/g), ([, action]) => [action, kind]);
+    });
+  expect(Object.fromEntries(listed)).toEqual(kindOfAction);
 });
 
 test("every alert links to a section", () => {
