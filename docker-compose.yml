@@ -4,7 +4,7 @@
 #   curl http://127.0.0.1:7401/v1/cluster
 #
 # For trials: the members ask for no token and no secret, and only this machine reaches their ports.
-# n1 has the usual port of each protocol, n2 has that port + 1, and so on. See src/manual/deployment.md.
+# n1 has the usual port of each protocol, n2 has that port + 1, and so on. See src/manual/containers.md.
 
 x-member: &member
   image: rollcall

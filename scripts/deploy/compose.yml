@@ -1,4 +1,4 @@
-# Three members with TLS, tokens, every gateway and hourly backups. src/manual/deployment.md sets them up.
+# Three members with TLS, tokens, every gateway and hourly backups. src/manual/containers.md sets them up.
 # n1 has the usual port of each protocol, n2 has that port + 1, and so on. DNS has no tokens, so it stays on loopback.
 # Set these variables in the file .env, so that every `docker compose` command uses them:
 #

@@ -13,7 +13,7 @@ test("the manual is read and searched with requests to the member alone", async 
   page.on("request", (request) => origins.add(new URL(request.url()).origin));
   await page.goto(clientUrl);
   await page.getByRole("link", { name: "Manual", exact: true }).click();
-  await page.getByRole("article").getByRole("link", { name: "Operations" }).click();
+  await page.getByRole("article").getByRole("link", { name: "Members", exact: true }).click();
   await expectShown(page.getByRole("heading", { name: "Replace a member" }));
   await expectAccessible(page);
   await page.getByLabel("Search the manual").fill("self-preservation");

@@ -95,7 +95,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Renewals in a request": count(registry.renewalsPerRequest),
     "Timeout of a write": time(timeouts.writeMsMax),
     "Wait of a blocking query": time(timeouts.waitMsMax),
-    "Connections to one member": `${count(connectionLimits.connectionsMax)} with the default of \`--watches-max\`; fewer if [open files](operations.md#size) are scarce`,
+    "Connections to one member": `${count(connectionLimits.connectionsMax)} with the default of \`--watches-max\`; fewer if [open files](sizing.md#size) are scarce`,
     "Presence connections to one member": `${count(defaultPresenceLimits.sessionsMax)}; fewer if open files are scarce`,
   },
   Retention: {
@@ -232,7 +232,7 @@ const local = [
 const totals = [
   "# What a member keeps",
   `Except for unread HTTP responses, everything has a total bound, or stops growing when the
-[memory guard](manual/operations.md#memory) finds a voter full. The data in the first table is the same on all members, and is in
+[memory guard](manual/sizing.md#memory) finds a voter full. The data in the first table is the same on all members, and is in
 each backup.`,
   ...[replicated, local].map((rows) =>
     table(
@@ -289,7 +289,7 @@ test.each([
 ])(
   "the windows and caches fit the heap that the manual recommends %s, even if all are full",
   (_, sentence, audit) => {
-    const page = readFileSync(new URL("../../src/manual/operations.md", import.meta.url), "utf8");
+    const page = readFileSync(new URL("../../src/manual/sizing.md", import.meta.url), "utf8");
     const heapBytes = Number(sentence.exec(page)?.[1]) * 2 ** 20;
     const windows =
       eventLimits.bytes + registry.idempotencyBytes + registry.historyBytes + registry.overridesRetainedBytes;

@@ -155,7 +155,7 @@ test("the package brings a code cache that its members accept", async () => {
 });
 
 test("the manual's command installs it globally from a git URL, and a member starts", async () => {
-  const page = readFileSync(join(installed, "src/manual/getting-started.md"), "utf8");
+  const page = readFileSync(join(installed, "src/manual/install.md"), "utf8");
   const args = /^npm (.*) git\+URL$/m.exec(page)![1]!.split(" ");
   const prefix = join(folder, "global");
   await run("npm", [...args, "--prefix", prefix, "--prefer-offline", "--no-audit", `git+file://${clone}`]);
@@ -357,7 +357,7 @@ test("every bundled library has its notices in the package, and the SBOM and npm
 /** Runs the manual's commands for the archive, with `system` in the place of the root folder. */
 async function installArchive(system: string): Promise<void> {
   for (const place of ["opt", "usr/local/bin"]) mkdirSync(join(system, place), { recursive: true });
-  const page = readFileSync(join(installed, "src/manual/getting-started.md"), "utf8");
+  const page = readFileSync(join(installed, "src/manual/install.md"), "utf8");
   const commands = (/^```sh archive\n(.*?)^```$/ms.exec(page)?.[1] ?? "")
     .replaceAll("sudo ", "")
     .replaceAll("linux-x64", platform)

@@ -44,7 +44,7 @@ const put = async (cluster: TestCluster, member: MemberProcess, id: string) =>
  * its outcome. If `startsFail`, `ssh` waits until the new process has ended, so the loop need not wait long for it.
  */
 async function rollingRestart(cluster: TestCluster, { startsFail = false } = {}): Promise<readonly string[]> {
-  const page = readFileSync(join(root, "src/manual/upgrades.md"), "utf8");
+  const page = readFileSync(join(root, "src/manual/restart.md"), "utf8");
   const [, loop = ""] = /## Restart the members\n[^]*?```sh elsewhere\n([^]*?)```/.exec(page)!;
   const restarted: string[] = [];
   const machines = createServer((request, response) => {

@@ -11,8 +11,8 @@
  * - `restarted`: after that page's cluster was stopped and started again.
  * - `example`: each line in the background. The next block begins like the output of the last line.
  * - `gateways`: not here, but in gateways-page.test.ts.
- * - `trial`: not here. scripts/docker/try runs the same block of the page on deployment.
- * - `install`, `archive`: not here. installed.test.ts builds and installs the package and the archive.
+ * - `trial`: not here. scripts/docker/try runs the same block of the page on containers.
+ * - `install`: not here. installed.test.ts builds and installs the package and the archive.
  * - `develop`: not run, because it would run this test. Everything that it names must exist.
  */
 
@@ -79,12 +79,12 @@ function shape(output: string): string[] {
 test("every block of commands says how it is run", () => {
   const kinds = new Set(blocks().map(({ kind }) => kind));
   const runHere = ["checkout", "job", "restarted", "start", "try", "example"];
-  expect(kinds).toEqual(new Set([...runHere, "trial", "install", "archive", "gateways", "develop"]));
+  expect(kinds).toEqual(new Set([...runHere, "trial", "install", "gateways", "develop"]));
 });
 
-test("the README starts the containers with the command that is tried on the page on deployment", () => {
-  const deployment = readFileSync(join(root, "src/manual/deployment.md"), "utf8");
-  expect(deployment).toContain(`\`\`\`sh trial\n${ofKind("trial")[0]!.commands.join("\n")}\n\`\`\``);
+test("the README starts the containers with the command that is tried on the page on containers", () => {
+  const containers = readFileSync(join(root, "src/manual/containers.md"), "utf8");
+  expect(containers).toContain(`\`\`\`sh trial\n${ofKind("trial")[0]!.commands.join("\n")}\n\`\`\``);
 });
 
 /** Runs the command that starts a page's cluster, on other ports and with another data folder. */

@@ -1,4 +1,4 @@
-/** The steps of "Rotate tokens and certificates" in operations.md, for every credential, under a running fleet. */
+/** The steps of rotation.md, for every credential, under a running fleet. */
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

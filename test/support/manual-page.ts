@@ -40,10 +40,18 @@ export interface PageRun {
   run(command: string): Promise<string>;
 }
 
-/** Members that the page has started still run when this returns. `heading`: only this section. */
-export async function runPage(name: string, heading = ""): Promise<PageRun> {
+/** The page, or only the section with this heading. */
+export function textOf(name: string, heading = ""): string {
   const whole = readFileSync(join(root, "src/manual", name), "utf8");
-  const page = heading === "" ? whole : whole.split(/^(?=## )/m).find((part) => part.startsWith(heading))!;
+  return heading === "" ? whole : whole.split(/^(?=## )/m).find((part) => part.startsWith(heading))!;
+}
+
+/** Members that the page has started still run when this returns. `heading`: only this section. */
+export function runPage(name: string, heading = ""): Promise<PageRun> {
+  return runText(textOf(name, heading), name);
+}
+
+export async function runText(page: string, name: string): Promise<PageRun> {
   const { context } = TestRunner.getCurrentTest()!;
   if (page.includes("curl ")) needs(context, "curl");
   if (page.includes("age-keygen")) needs(context, "age", "age-keygen");

@@ -30,7 +30,7 @@ links: []
 # More options of each member, such as { ROLLCALL_LOG_LEVEL: debug }.
 environment: {}
 
-# For each member. How much it needs: src/manual/operations.md.
+# For each member. How much it needs: src/manual/sizing.md.
 storage: 10Gi
 storageClass: ""
 resources:
