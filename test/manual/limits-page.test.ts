@@ -95,7 +95,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Renewals in a request": count(registry.renewalsPerRequest),
     "Timeout of a write": time(timeouts.writeMsMax),
     "Wait of a blocking query": time(timeouts.waitMsMax),
-    "Connections to one member": `${count(connectionLimits.connectionsMax)} with the default of \`--watches-max\`; fewer if [open files](sizing.md#size) are scarce`,
+    "Connections to one member": `${count(connectionLimits.connectionsMax)} with the default of \`--watches-max\`; fewer if [open files](sizing.md#machines) are scarce`,
     "Presence connections to one member": `${count(defaultPresenceLimits.sessionsMax)}; fewer if open files are scarce`,
   },
   Retention: {

@@ -45,7 +45,7 @@ const put = async (cluster: TestCluster, member: MemberProcess, id: string) =>
  */
 async function rollingRestart(cluster: TestCluster, { startsFail = false } = {}): Promise<readonly string[]> {
   const page = readFileSync(join(root, "src/manual/restart.md"), "utf8");
-  const [, loop = ""] = /## Restart the members\n[^]*?```sh elsewhere\n([^]*?)```/.exec(page)!;
+  const [, loop = ""] = /(\(for member in[^]*?)```/.exec(page)!;
   const restarted: string[] = [];
   const machines = createServer((request, response) => {
     const member = cluster.member(request.url!.slice(1));
@@ -61,9 +61,9 @@ async function rollingRestart(cluster: TestCluster, { startsFail = false } = {})
   const script = [
     `limit() { [ "$2" = ready ] && ${startsFail} && echo 3s || echo 60s; }`,
     `rollcall() { "${root}scripts/rollcall" "$@" --for "$(limit "$@")"; }`,
-    `ssh() { "${process.execPath}" -e "fetch('http://127.0.0.1:${(machines.address() as AddressInfo).port}/$1')"; }`,
+    `ssh() { "${process.execPath}" -e "fetch('http://127.0.0.1:${(machines.address() as AddressInfo).port}/\${1%%.*}')"; }`,
     ...cluster.members.map(({ id, clientUrl }) => `url_${id}=${clientUrl}`),
-    loop.replace("https://$member:7401", '"$(eval echo \\$url_$member)"'),
+    loop.replace("https://$member.example.com:7401", '"$(eval echo \\$url_$member)"'),
   ].join("\n");
   const env = { ...process.env, ...serverOf(cluster.members) };
   const error = await new Promise((resolve) => execFile("bash", ["-c", script], { env }, resolve));

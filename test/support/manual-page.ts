@@ -10,7 +10,7 @@
  *
  * The words after `sh` change this:
  *
- * - `stops n1 n2`, `loses n3`: these members are stopped first, and `loses` also deletes their folders.
+ * - `stops n1 n2`: these members are stopped first.
  * - `fails`: the commands must end with a status other than 0. It takes names of members to stop, too.
  * - `install`, `elsewhere`: not run here, because they need a package, another machine, root or a container.
  */
@@ -40,21 +40,12 @@ export interface PageRun {
   run(command: string): Promise<string>;
 }
 
-/** The page, or only the section with this heading. */
-export function textOf(name: string, heading = ""): string {
-  const whole = readFileSync(join(root, "src/manual", name), "utf8");
-  return heading === "" ? whole : whole.split(/^(?=## )/m).find((part) => part.startsWith(heading))!;
-}
-
 /** Members that the page has started still run when this returns. `heading`: only this section. */
-export function runPage(name: string, heading = ""): Promise<PageRun> {
-  return runText(textOf(name, heading), name);
-}
-
-export async function runText(page: string, name: string): Promise<PageRun> {
+export async function runPage(name: string, heading = ""): Promise<PageRun> {
+  const whole = readFileSync(join(root, "src/manual", name), "utf8");
+  const page = heading === "" ? whole : whole.split(/^(?=## )/m).find((part) => part.startsWith(heading))!;
   const { context } = TestRunner.getCurrentTest()!;
   if (page.includes("curl ")) needs(context, "curl");
-  if (page.includes("age-keygen")) needs(context, "age", "age-keygen");
   if (page.includes("rollcall certificates")) needs(context, "openssl");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-page-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
@@ -81,7 +72,6 @@ export async function runText(page: string, name: string): Promise<PageRun> {
     for (const member of names.split(" ").filter((one) => one !== "")) {
       members.get(member)?.signal("SIGTERM");
       await members.get(member)?.ended();
-      if (kind === "loses") rmSync(join(folder, member), { recursive: true });
     }
     let printed = "";
     for (const command of body.replaceAll("\\\n", " ").trim().split("\n")) {
@@ -104,7 +94,7 @@ export async function runText(page: string, name: string): Promise<PageRun> {
         printed += await run(kind === "fails" ? `if ${command} 2>&1; then exit 1; fi` : command);
       }
     }
-    expect(shapeOf(printed), `the output of ${body}`).toEqual(expect.arrayContaining(shapeOf(shown)));
+    expectOutput(body, printed, shown);
   }
   return { folder, here, run };
 }
@@ -124,6 +114,11 @@ async function freePortsFor(page: string): Promise<{ base: number; here: (text: 
     base: usualBasePort + shift,
     here: (text) => text.replaceAll(addressPattern, (port) => String(Number(port) + shift)),
   };
+}
+
+/** Each line that the page shows must be printed, with any numbers. */
+export function expectOutput(commands: string, printed: string, shown: string): void {
+  expect(shapeOf(printed), `the output of ${commands}`).toEqual(expect.arrayContaining(shapeOf(shown)));
 }
 
 /** The lines without what differs from run to run, or between a terminal and a pipe. */

@@ -43,7 +43,7 @@ test("the manual's commands make the files that Kubernetes and compose.yml read,
   needs(context, "openssl");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-deploy-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const manual = ["containers", "frameworks", "kubernetes", "security"]
+  const manual = ["containers", "frameworks", "kubernetes"]
     .map((page) => read(`../../src/manual/${page}.md`))
     .join("");
   const commands = manual.match(/^(?:rollcall certificates|install|mv|ln) .*/gm) ?? [];
