@@ -46,7 +46,7 @@ const longFiles = [
   "member/probes/holds",
   "member/probes/simulation",
   "release/released-decoders",
-  "serving/spreading",
+  "serving/clients/spreading",
   "state/machine/lease-model",
   "state/machine/replay",
   "state/machine/twin",

@@ -176,7 +176,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "serving/input/json-scan.ts",
       "serving/listeners/http/browsers.ts",
       "serving/prober",
-      "serving/rights.ts",
+      "serving/access/rights.ts",
       "cluster/runtime/node-runtime.ts",
       "cluster/runtime/wake-ups.ts",
       "state/registry",

@@ -6,7 +6,7 @@
 import type { ReadinessCheck } from "../api/types.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Lag } from "../cluster/runtime/event-loop.ts";
-import type { RequestCounts } from "../serving/request-counts.ts";
+import type { RequestCounts } from "../serving/clients/request-counts.ts";
 
 const sampleMs = 1_000;
 const lateShare = 0.5;

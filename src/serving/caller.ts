@@ -7,11 +7,11 @@ import type { AddLogin } from "../state/administration/commands.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { MachineView } from "../state/machine/view.ts";
 import type { Register } from "../state/registry/commands.ts";
-import type { Consumed } from "./clients.ts";
+import type { Consumed } from "./clients/clients.ts";
 import { clusterOperations } from "./cluster-operations.ts";
 import { inVersionInForce, registrationInForce } from "./legacy/any-version.ts";
 import { clientGone, isClientGone, signalOf, type IncomingRequest } from "./request.ts";
-import { needsOf, type Need } from "./command-rights.ts";
+import { needsOf, type Need } from "./access/command-rights.ts";
 import {
   renewalError,
   unknownStaleMs,
@@ -33,21 +33,21 @@ import type {
   WriteLimits,
 } from "./contract.ts";
 import type { Following, Selection, Sink } from "./follow/selection.ts";
-import { mayUseLease, withWriterLimits } from "./lease-owners.ts";
+import { mayUseLease, withWriterLimits } from "./access/lease-owners.ts";
 import type { Admission } from "./overload/admission.ts";
 import type { Policy } from "./policy.ts";
-import { withoutLookalikes } from "./provider-keys.ts";
-import { resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
+import { withoutLookalikes } from "./access/provider-keys.ts";
+import { resourceInWords, Rights, serviceResource, type Resource } from "./access/rights.ts";
 import type { RunningMember } from "./running-member.ts";
-import type { Slot } from "./slot.ts";
+import type { Slot } from "./overload/slot.ts";
 import { timeouts } from "./limits.ts";
-import { originOf, type Identity, type CallerIdentity } from "./identity.ts";
-import { accessTokenOf, type Tokens } from "./tokens.ts";
-import { errorOfFailure, unlessKeys, type Retries } from "./update.ts";
-import { hasTimeToSpare, RenewalRounds, roundMs } from "./renewal-rounds.ts";
+import { originOf, type Identity, type CallerIdentity } from "./access/identity.ts";
+import { accessTokenOf, type Tokens } from "./access/tokens.ts";
+import { errorOfFailure, unlessKeys, type Retries } from "./writes/update.ts";
+import { hasTimeToSpare, RenewalRounds, roundMs } from "./writes/renewal-rounds.ts";
 import type { Deadline } from "../state/registry/view.ts";
-import { View } from "./view.ts";
-import { notAllowed, type RefusalLog } from "./refusals.ts";
+import { View } from "./reads/view.ts";
+import { notAllowed, type RefusalLog } from "./access/refusals.ts";
 
 /** What a caller shares with the core that admitted it. */
 export interface CallerHost {

@@ -4,12 +4,12 @@ import type { Action } from "../state/administration/view.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { MembershipRequest, RegistryMember } from "../cluster/replica/registry-member.ts";
 import type { Caller } from "./contract.ts";
-import { originOf } from "./identity.ts";
-import { keyResource } from "./key-resources.ts";
+import { originOf } from "./access/identity.ts";
+import { keyResource } from "./access/key-resources.ts";
 import type { ClusterOperations, SeenListener } from "./member.ts";
-import { pollingOf } from "./polling.ts";
-import { clusterResource, serviceResource } from "./rights.ts";
-import type { Slot } from "./slot.ts";
+import { pollingOf } from "./clients/polling.ts";
+import { clusterResource, serviceResource } from "./access/rights.ts";
+import type { Slot } from "./overload/slot.ts";
 
 /** Long enough for an election. The change is made by then, so its client must not wait much longer. */
 const recordMs = 3_000;

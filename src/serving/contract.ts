@@ -16,8 +16,8 @@ import type { Metrics } from "./metrics/metrics.ts";
 import type { Register } from "../state/registry/commands.ts";
 import type { IncomingRequest, ServedRequest } from "./request.ts";
 import type { Following, Selection, Sink } from "./follow/selection.ts";
-import type { Clients, Consumed } from "./clients.ts";
-import type { EndingCredentials } from "./ending-credentials.ts";
+import type { Clients, Consumed } from "./clients/clients.ts";
+import type { EndingCredentials } from "./clients/ending-credentials.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type {
   ClusterOperations,
@@ -29,11 +29,11 @@ import type {
 } from "./member.ts";
 import type { Overload } from "./overload/overload.ts";
 import type { Policy } from "./policy.ts";
-import type { TrackedStream } from "./propagation.ts";
-import type { RequestCounts } from "./request-counts.ts";
-import type { Resource, Rights } from "./rights.ts";
-import type { Identity, CallerIdentity } from "./identity.ts";
-import type { Holder } from "./shares.ts";
+import type { TrackedStream } from "./follow/propagation.ts";
+import type { RequestCounts } from "./clients/request-counts.ts";
+import type { Resource, Rights } from "./access/rights.ts";
+import type { Identity, CallerIdentity } from "./access/identity.ts";
+import type { Holder } from "./overload/shares.ts";
 
 /** The member as listeners and the start of a gateway see it. It exists before the member runs: the ports open first. */
 export interface ServingCore extends Core {

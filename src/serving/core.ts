@@ -12,8 +12,8 @@ import { every } from "../cluster/runtime/wake-ups.ts";
 import { RecentPause } from "../cluster/runtime/recent-pause.ts";
 import { clientGone, noOutput, type IncomingRequest, type ServedRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
-import { Clients } from "./clients.ts";
-import { EndingCredentials } from "./ending-credentials.ts";
+import { Clients } from "./clients/clients.ts";
+import { EndingCredentials } from "./clients/ending-credentials.ts";
 import type { Caller, Core, ServingCore } from "./contract.ts";
 import {
   defaultPresenceLimits,
@@ -24,16 +24,16 @@ import {
 import type { MemberFacts } from "./member.ts";
 import { Overload, type OverloadOptions } from "./overload/overload.ts";
 import { policies, type Policy } from "./policy.ts";
-import { LoginRenewals } from "./login-renewals.ts";
-import { RequestCounts } from "./request-counts.ts";
+import { LoginRenewals } from "./access/login-renewals.ts";
+import { RequestCounts } from "./clients/request-counts.ts";
 import { RunningMember } from "./running-member.ts";
-import { Slot } from "./slot.ts";
-import { nobody, originOf, unlimited, reader, type Credentials, type Identity } from "./identity.ts";
-import type { Rights } from "./rights.ts";
-import { Tokens, cannotJudge, stillStarting } from "./tokens.ts";
-import { RefusalLog, notAllowed } from "./refusals.ts";
-import { Retries } from "./update.ts";
-import { WatchedNames } from "./watched-names.ts";
+import { Slot } from "./overload/slot.ts";
+import { nobody, originOf, unlimited, reader, type Credentials, type Identity } from "./access/identity.ts";
+import type { Rights } from "./access/rights.ts";
+import { Tokens, cannotJudge, stillStarting } from "./access/tokens.ts";
+import { RefusalLog, notAllowed } from "./access/refusals.ts";
+import { Retries } from "./writes/update.ts";
+import { WatchedNames } from "./follow/watched-names.ts";
 
 export interface CoreOptions extends OverloadOptions {
   readonly logger: Logger;

@@ -2,7 +2,7 @@
 
 import { RollcallError } from "../base/lib/errors.ts";
 import type { RateUsage } from "./overload/rate-limits.ts";
-import type { Credentials } from "./identity.ts";
+import type { Credentials } from "./access/identity.ts";
 
 /** The response or the connection. It closes when the client has its response, or has gone. */
 export interface Output {

@@ -2,15 +2,15 @@
 
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { every } from "../cluster/runtime/wake-ups.ts";
-import { CatchUp } from "./catch-up.ts";
-import { ConfigurationListeners } from "./configuration-listeners.ts";
+import { CatchUp } from "./access/catch-up.ts";
+import { ConfigurationListeners } from "./clients/configuration-listeners.ts";
 import { Cursor } from "./follow/cursor.ts";
 import type { ServingCore } from "./contract.ts";
-import { whenSent } from "./propagation.ts";
-import { SendingAway } from "./sending-away.ts";
-import { spreadEveryMs, Spreading } from "./spreading.ts";
-import { Subscriptions } from "./subscriptions.ts";
-import type { Tokens } from "./tokens.ts";
+import { whenSent } from "./follow/propagation.ts";
+import { SendingAway } from "./clients/sending-away.ts";
+import { spreadEveryMs, Spreading } from "./clients/spreading.ts";
+import { Subscriptions } from "./follow/subscriptions.ts";
+import type { Tokens } from "./access/tokens.ts";
 
 const checkEveryMs = 250;
 

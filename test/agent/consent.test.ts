@@ -11,7 +11,7 @@ import { Proposals } from "../../src/agent/uplink/proposals.ts";
 import { Uplink } from "../../src/agent/uplink/uplink.ts";
 import { agentMarks } from "../../src/base/lib/agent-protocol.ts";
 import { silentLogger as log } from "../../src/base/observability/logger.ts";
-import { CatchUp } from "../../src/serving/catch-up.ts";
+import { CatchUp } from "../../src/serving/access/catch-up.ts";
 import { isStoppedAgent } from "../../src/state/registry/agents.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";

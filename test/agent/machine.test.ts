@@ -9,7 +9,7 @@ import type { Result } from "../../src/agent/local/check.ts";
 import { Machine } from "../../src/agent/local/machine.ts";
 import { grantsOf, type Grant } from "../../src/base/lib/access-token.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
-import { Rights } from "../../src/serving/rights.ts";
+import { Rights } from "../../src/serving/access/rights.ts";
 import { nodesPlace } from "../../src/state/registry/model.ts";
 import { HandClock } from "../support/hand-clock.ts";
 import { folderWith, writeFiles, type Files } from "./folder.ts";

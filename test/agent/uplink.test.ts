@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
-import { CatchUp } from "../../src/serving/catch-up.ts";
+import { CatchUp } from "../../src/serving/access/catch-up.ts";
 import { keyRoots } from "../../src/state/keyspace/model.ts";
 import type { Command } from "../../src/state/machine/commands.ts";
 import { declarationDefaults } from "../../src/state/registry/declaration.ts";

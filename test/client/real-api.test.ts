@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
 import type { WatchEvent } from "../../src/client/types.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
-import { failureLimits } from "../../src/serving/tokens.ts";
+import { failureLimits } from "../../src/serving/access/tokens.ts";
 import { serve } from "../protocols/native/harness.ts";
 
 async function start() {

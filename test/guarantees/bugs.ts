@@ -41,7 +41,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   sendsSubscribersAway: {
     name: "a member without a majority keeps its subscribers",
-    file: "serving/subscriptions.ts",
+    file: "serving/follow/subscriptions.ts",
     find: "options.staysWithoutLeader !== true",
     replace: "options.staysWithoutLeader === false",
     caughtBy: "Consul",
@@ -49,7 +49,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   sendsProvidersAway: {
     name: "a member without a majority removes the instances of its providers",
-    file: "serving/presence.ts",
+    file: "serving/writes/presence.ts",
     find: 'end.cause === "revoked" && end.isRemoved',
     replace: "true",
     caughtBy: "Nacos gRPC",
@@ -57,7 +57,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   leavesForBetter: {
     name: "a member that is behind gives old lists to clients that cannot see their age",
-    file: "serving/sending-away.ts",
+    file: "serving/clients/sending-away.ts",
     find: "!protocolsWithAge.has(protocol)",
     replace: "false",
     caughtBy: "DNS",
@@ -79,7 +79,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   endsSubscribers: {
     name: "a subscription outlives its token",
-    file: "serving/subscriptions.ts",
+    file: "serving/follow/subscriptions.ts",
     find: "return revoked(identity, tokens);",
     replace: "continue;",
     caughtBy: "xDS",
@@ -87,7 +87,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   endsProviders: {
     name: "the instances of a removed token stay until their leases end",
-    file: "serving/presence.ts",
+    file: "serving/writes/presence.ts",
     find: 'end.cause === "revoked" && end.isRemoved',
     replace: "false",
     caughtBy: "HTTP API with streams",
@@ -95,7 +95,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   changedGrants: {
     name: "any change of grants ends a connection",
-    file: "serving/subscriptions.ts",
+    file: "serving/follow/subscriptions.ts",
     find: "this.#mayStay?.(rights, identity.rights) ?? rights.includes(identity.rights)",
     replace: "false",
     caughtBy: "Nacos gRPC",
@@ -103,7 +103,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   newToken: {
     name: "a member that is behind calls a new token wrong",
-    file: "serving/catch-up.ts",
+    file: "serving/access/catch-up.ts",
     find: 'consistency: "linearizable"',
     replace: 'consistency: "local"',
     caughtBy: "Nacos HTTP",
@@ -111,7 +111,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   withoutToken: {
     name: "a wrong token gets the anonymous grants",
-    file: "serving/tokens.ts",
+    file: "serving/access/tokens.ts",
     find: "this.#withSecret(token));",
     replace: "(this.#withSecret(token) ?? this.withoutSecret(shown, address)));",
     caughtBy: "Eureka",
@@ -119,7 +119,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   namespaces: {
     name: "a limited token gets the instances of all namespaces",
-    file: "serving/view.ts",
+    file: "serving/reads/view.ts",
     find: "this.#discover(namespace, name).instances(namespace, name, filter)",
     replace: "this.#all.namespaces().flatMap((each) => this.#all.instances(each.name, name, filter))",
     caughtBy: "text",
@@ -135,7 +135,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   drainWaits: {
     name: "a drain does not wait",
-    file: "serving/propagation.ts",
+    file: "serving/follow/propagation.ts",
     find: "if (marks?.size === 0) return done(true);",
     replace: "return done(true);",
     caughtBy: "Nacos gRPC",
@@ -159,7 +159,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   subscriptionMetrics: {
     name: "a subscription that has ended still counts",
-    file: "serving/subscriptions.ts",
+    file: "serving/follow/subscriptions.ts",
     find: "this.#metrics.subscriptionsChanged(request.protocol, -1);",
     replace: "",
     caughtBy: "etcd gRPC",
@@ -167,7 +167,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   drainPolls: {
     name: "any read counts as a read of the drain",
-    file: "serving/polling.ts",
+    file: "serving/clients/polling.ts",
     find: "(poller.revision ?? -1) < drain.revision",
     replace: "poller.revision === null",
     caughtBy: "Eureka",
@@ -175,7 +175,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   consumers: {
     name: "a client that only reads is no consumer",
-    file: "serving/clients.ts",
+    file: "serving/clients/clients.ts",
     find: "reads(requester: Requester, consumed: Consumed, revision: number): void {",
     replace:
       "reads(requester: Requester, consumed: Consumed, revision: number): void { if (consumed) return;",
@@ -184,7 +184,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   teams: {
     name: "a grant covers every name",
-    file: "serving/rights.ts",
+    file: "serving/access/rights.ts",
     find: " && coversName(grant, resource);",
     replace: ";",
     caughtBy: "ZooKeeper",
@@ -192,7 +192,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   foreignAddresses: {
     name: "only the instance that a key announces needs a right",
-    file: "serving/command-rights.ts",
+    file: "serving/access/command-rights.ts",
     find: "[...announced, ...read]",
     replace: "announced",
     caughtBy: "ZooKeeper",
@@ -200,7 +200,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   exhaustion: {
     name: "a full pool refuses every token",
-    file: "serving/shares.ts",
+    file: "serving/overload/shares.ts",
     find: "over > this.#reserve ||",
     replace: "over > 0 ||",
     caughtBy: "HTTP API with streams",
@@ -216,7 +216,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   manyWriters: {
     name: "a write that meets another one is not tried again",
-    file: "serving/update.ts",
+    file: "serving/writes/update.ts",
     find: "while (performance.now() < endsAtMs)",
     replace: "while (false)",
     caughtBy: "Nacos gRPC",
@@ -224,7 +224,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   routesAtStart: {
     name: "a starting member says that a service has no history",
-    file: "serving/view.ts",
+    file: "serving/reads/view.ts",
     find: "this.#found(this.#forService(namespace, name).history(namespace, name, query))",
     replace: "this.#forService(namespace, name).history(namespace, name, query)",
     caughtBy: "every route",
@@ -232,7 +232,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   routesFromDisk: {
     name: "a starting member refuses a Nacos service that has no record",
-    file: "serving/view.ts",
+    file: "serving/reads/view.ts",
     find: 'keyResource(name)?.kind !== "services"',
     replace: "true",
     caughtBy: "every route",
@@ -246,7 +246,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   routesOfTeams: {
     name: "the list of services ignores the token",
-    file: "serving/view.ts",
+    file: "serving/reads/view.ts",
     find: "this.#isLimited ? this.#servicesSeen(namespace, page)",
     replace: "false ? this.#servicesSeen(namespace, page)",
     caughtBy: "every route",
@@ -254,7 +254,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   routesOfNamespaces: {
     name: "a grant covers every namespace",
-    file: "serving/rights.ts",
+    file: "serving/access/rights.ts",
     find: "(namespace !== null && namespace !== resource.namespace)",
     replace: "false",
     caughtBy: "every route",

@@ -8,7 +8,7 @@ import type { Caller } from "../../src/serving/contract.ts";
 import type { SeenClient } from "../../src/serving/member.ts";
 import { policies, type Policy } from "../../src/serving/policy.ts";
 import { noOutput } from "../../src/serving/request.ts";
-import { WatchedNames } from "../../src/serving/watched-names.ts";
+import { WatchedNames } from "../../src/serving/follow/watched-names.ts";
 import { serviceCheckId } from "../../src/state/registry/checks.ts";
 import { effective, statusOf, type Instance } from "../../src/state/registry/model.ts";
 import { timeouts } from "../../src/serving/limits.ts";

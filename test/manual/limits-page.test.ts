@@ -12,14 +12,14 @@ import { nameRule, serviceNameRule } from "../../src/base/lib/names.ts";
 import { eventLimits } from "../../src/state/machine/events.ts";
 import { bodySizes } from "../../src/serving/listeners/http/body.ts";
 import { registryLimits as registry } from "../../src/state/registry/limits.ts";
-import { catchUpLimits } from "../../src/serving/catch-up.ts";
-import { clientLimits } from "../../src/serving/clients.ts";
+import { catchUpLimits } from "../../src/serving/access/catch-up.ts";
+import { clientLimits } from "../../src/serving/clients/clients.ts";
 import { administrationLimits as administration } from "../../src/state/administration/commands.ts";
 import { framedBytesMax } from "../../src/protocols/native/watch/frames.ts";
 import { auditKinds } from "../../src/base/lib/audit.ts";
 import { measuredServicesMax } from "../../src/serving/metrics/service-metrics.ts";
-import { longJobsMax } from "../../src/serving/long-work.ts";
-import { keysShare, responseCacheBytesMax } from "../../src/serving/response-cache.ts";
+import { longJobsMax } from "../../src/serving/overload/long-work.ts";
+import { keysShare, responseCacheBytesMax } from "../../src/serving/reads/response-cache.ts";
 import { connectionLimits } from "../../src/serving/listeners/http/http-server.ts";
 import { defaultReplicaSettings as replica } from "../../src/cluster/replica/settings.ts";
 import { emptyHeapBytes, heapLimitOfRegistry } from "../../src/cluster/runtime/memory.ts";
@@ -172,7 +172,7 @@ const local = [
   [
     "Services, keys and paths that clients watch, in all protocols",
     "a quarter of the heap, at about 300 bytes each. A listener of a configuration counts twice",
-    "serving/watched-names.ts",
+    "serving/follow/watched-names.ts",
   ],
   [
     "Data that watches of the HTTP API have not read",
@@ -197,16 +197,16 @@ const local = [
   [
     "The response cache for lists, snapshots for watches, and reads of keys",
     `${size(responseCacheBytesMax)}. Reads of keys may use ${size(responseCacheBytesMax * keysShare)} of it`,
-    "serving/response-cache.ts",
+    "serving/reads/response-cache.ts",
   ],
-  ["Long lists that wait to be built", count(longJobsMax), "serving/long-work.ts"],
+  ["Long lists that wait to be built", count(longJobsMax), "serving/overload/long-work.ts"],
   [
     "Encoded changes for watches",
     `the encodings of ${size(framedBytesMax)} of changes`,
     "protocols/native/watch/frames.ts",
   ],
   ["Logins that wait for an issuer", "64 for each issuer", "serving/logins/exchange.ts"],
-  ["Record of clients and consumers", "[Teams](#teams)", "serving/clients.ts"],
+  ["Record of clients and consumers", "[Teams](#teams)", "serving/clients/clients.ts"],
   [
     "Indexes of the gateways, and the schedule of checks",
     `a few entries for each instance, so ${guard} limits them too`,
@@ -215,7 +215,7 @@ const local = [
   [
     "Requests with an unknown token that wait for the leader",
     `${catchUpLimits.waitingMax}, which share at most ${1_000 / catchUpLimits.pauseMs} reads a second. Further requests get 503`,
-    "serving/catch-up.ts",
+    "serving/access/catch-up.ts",
   ],
   [
     "Tables by address or name: rate limits, wrong tokens, Nacos logins, lock delays, deleted Consul keys, round-robin turns, looked-up hosts, problems with peers",

@@ -5,7 +5,7 @@ import type { Instance } from "../../src/state/registry/model.ts";
 import type { RegistryEvent } from "../../src/state/machine/commands.ts";
 import { CpuShortage } from "../../src/member/cpu-shortage.ts";
 import { HoldLog } from "../../src/member/hold-log.ts";
-import { RequestCounts } from "../../src/serving/request-counts.ts";
+import { RequestCounts } from "../../src/serving/clients/request-counts.ts";
 import { LogEvents } from "../../src/member/log-events.ts";
 
 function observed(): {

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eurekaRoutes } from "../../src/protocols/eureka/gateway.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
-import { RenewalRounds, roundMs } from "../../src/serving/renewal-rounds.ts";
+import { RenewalRounds, roundMs } from "../../src/serving/writes/renewal-rounds.ts";
 import { serve, type Served } from "./native/harness.ts";
 import { ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { listen, serveHttp } from "./nacos/serve-nacos.ts";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { failureLimits } from "../../src/serving/tokens.ts";
+import { failureLimits } from "../../src/serving/access/tokens.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { Contract } from "../support/contract.ts";
 import { waitFor } from "../support/wait-for.ts";

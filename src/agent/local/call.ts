@@ -10,7 +10,7 @@ import {
   serviceResource,
   type Resource,
   type Rights,
-} from "../../serving/rights.ts";
+} from "../../serving/access/rights.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
 import type { Members } from "../forward/contract.ts";
 import type { Uplink } from "../uplink/uplink.ts";

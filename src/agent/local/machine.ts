@@ -7,7 +7,7 @@ import { RollcallError, type ErrorCode } from "../../base/lib/errors.ts";
 import { takeSteps } from "../../base/lib/steps.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import { every } from "../../cluster/runtime/wake-ups.ts";
-import { allServices } from "../../serving/rights.ts";
+import { allServices } from "../../serving/access/rights.ts";
 import type { Settings } from "../files/contract.ts";
 import { readInSteps, type Configuration } from "../files/folder.ts";
 import { nameWithSingleSlashes, restAfter, withSingleSlashes } from "../../base/lib/slashes.ts";

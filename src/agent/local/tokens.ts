@@ -3,7 +3,7 @@
 import type { Grant } from "../../base/lib/access-token.ts";
 import { nodeHeader } from "../../base/lib/agent-protocol.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { Rights } from "../../serving/rights.ts";
+import { Rights } from "../../serving/access/rights.ts";
 import { isForbidden, type Members } from "../forward/contract.ts";
 import type { Time } from "./check.ts";
 

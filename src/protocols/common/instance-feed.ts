@@ -8,7 +8,7 @@ import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts
 import type { MachineView } from "../../state/machine/view.ts";
 import type { Instance, InstanceKey } from "../../state/registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
-import { ownWorkInTurns } from "../../serving/long-work.ts";
+import { ownWorkInTurns } from "../../serving/overload/long-work.ts";
 import { serviceOf } from "../../serving/follow/selection.ts";
 
 export interface InstanceIndex {

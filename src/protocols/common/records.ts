@@ -1,7 +1,7 @@
 /** The records that gateways keep for themselves. They are keys below a root that no client sees, and need no right. */
 
 import type { Caller, WriteLimits } from "../../serving/contract.ts";
-import { writeIf } from "../../serving/update.ts";
+import { writeIf } from "../../serving/writes/update.ts";
 import { keyRoots, type Key } from "../../state/keyspace/model.ts";
 
 export function readRecord(caller: Caller, name: string): Key | null {

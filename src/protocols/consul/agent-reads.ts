@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { aliveCheckId } from "../../base/lib/reserved.ts";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { effective, isNode, type Instance } from "../../state/registry/model.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { serviceResource } from "../../serving/access/rights.ts";
 import { instancesNamed } from "../common/services.ts";
 import { JsonPairs, jsonText, type LongText } from "../../base/lib/long-text.ts";
 import {
@@ -15,7 +15,7 @@ import {
   sortInSteps,
   type Steps,
 } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
 import { respondForAll, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";

@@ -8,7 +8,7 @@ import { LRUCache } from "lru-cache";
 import { joinNames } from "../../base/lib/names.ts";
 import { json, type HttpResponse, type ResponseHeaders } from "../../serving/listeners/http/response.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-lists.ts";
-import { waitFor, type Changing } from "../../serving/wait.ts";
+import { waitFor, type Changing } from "../../serving/follow/wait.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { timeouts } from "../../serving/limits.ts";

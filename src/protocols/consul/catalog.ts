@@ -6,7 +6,7 @@ import type { Piece } from "../../serving/listeners/http/encoded-lists.ts";
 import { checkStatuses } from "../../state/registry/checks.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { serviceResource } from "../../serving/access/rights.ts";
 import { regionsOf } from "../common/regions.ts";
 import { instancesIn, instancesNamed, listedServices, type ListedService } from "../common/services.ts";
 import {

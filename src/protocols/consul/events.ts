@@ -10,10 +10,10 @@ import { json, type HttpResponse } from "../../serving/listeners/http/response.t
 import { anyKey } from "../../serving/follow/selection.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
-import type { Resource } from "../../serving/rights.ts";
+import type { Resource } from "../../serving/access/rights.ts";
 import { finish } from "../../base/lib/steps.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { SharedWrites } from "../../serving/shared-writes.ts";
+import { SharedWrites } from "../../serving/writes/shared-writes.ts";
 import { readRecord, writeRecordOver } from "../common/records.ts";
 import { queryHeaders, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";

@@ -6,8 +6,8 @@
 import { finish } from "../../base/lib/steps.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
-import { inTurns } from "../../serving/long-work.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
+import { serviceResource } from "../../serving/access/rights.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { checkDatacenter, inNamespace, type ConsulCall } from "./call.ts";
 import { deregistrationBody, registrationBody } from "./external-bodies.ts";

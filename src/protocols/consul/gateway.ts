@@ -1,6 +1,6 @@
 /** The gateway for Consul clients. */
 
-import { renewalsEveryMs } from "../../serving/login-renewals.ts";
+import { renewalsEveryMs } from "../../serving/access/login-renewals.ts";
 import type { Gateway } from "../gateway.ts";
 
 export const gateway: Gateway = {

@@ -10,7 +10,7 @@ import { body } from "../../serving/listeners/http/body.ts";
 import { credentialsOf } from "../../serving/listeners/http/credentials.ts";
 import type { Handler, Method, Route } from "../../serving/listeners/http/endpoint.ts";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
-import { isDue, LoginRenewals } from "../../serving/login-renewals.ts";
+import { isDue, LoginRenewals } from "../../serving/access/login-renewals.ts";
 import { logOut } from "../../serving/logins/ending.ts";
 import { LoginExchange } from "../../serving/logins/exchange.ts";
 import { policies, type Policy } from "../../serving/policy.ts";

@@ -5,7 +5,7 @@ import { isNode, nodesPlace, type Instance } from "../../state/registry/model.ts
 import type { Check } from "../../state/registry/checks.ts";
 import { isOnlySilent } from "../../state/registry/silence.ts";
 import { preview } from "../../serving/input/invalid.ts";
-import { allServices, serviceResource } from "../../serving/rights.ts";
+import { allServices, serviceResource } from "../../serving/access/rights.ts";
 import { filterInSteps, forEachInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
 import { positionOf } from "../../base/lib/sorted-by-name.ts";
 import { instancesNamed } from "../common/services.ts";

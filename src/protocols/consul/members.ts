@@ -3,7 +3,7 @@
 import { aliveCheckId } from "../../base/lib/reserved.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { MemberHealth } from "../../api/diagnosis/member.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { serviceResource } from "../../serving/access/rights.ts";
 import { aliveCheckOf, hasLivingAgent } from "../../state/registry/agents.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
 import { respondNow } from "./blocking.ts";

@@ -17,7 +17,7 @@ import {
   isMonitor,
   isOnOwnRecords,
   serviceResource,
-} from "../../serving/rights.ts";
+} from "../../serving/access/rights.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { hasAgentReach } from "../../state/registry/agents.ts";
 import { isProbe, reaches, type CheckDefinition, type Reach } from "../../state/registry/checks.ts";

@@ -7,7 +7,7 @@
 import { nameWithSingleSlashes } from "../../base/lib/slashes.ts";
 import type { Handler } from "../../serving/listeners/http/endpoint.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { serviceResource } from "../../serving/access/rights.ts";
 import type { ConsulCall } from "./call.ts";
 import { findAlsoRemoved, findAtAgent, isRegistered, nodeNamed } from "./lookup.ts";
 

@@ -5,7 +5,7 @@ import type { Caller } from "../../serving/contract.ts";
 import { checksOf } from "../../serving/legacy/any-version.ts";
 import { marks } from "../../serving/legacy/untyped-checks.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
-import { restOfWriteInTurns } from "../../serving/long-work.ts";
+import { restOfWriteInTurns } from "../../serving/overload/long-work.ts";
 import {
   isProbe,
   serviceCheckId,
@@ -14,8 +14,8 @@ import {
   type CheckDefinition,
 } from "../../state/registry/checks.ts";
 import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state/registry/model.ts";
-import { serviceResource } from "../../serving/rights.ts";
-import { SharedWrites } from "../../serving/shared-writes.ts";
+import { serviceResource } from "../../serving/access/rights.ts";
+import { SharedWrites } from "../../serving/writes/shared-writes.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isAmbiguous, loginId, type Facts } from "./facts.ts";
 import { nodeRecord, allOn } from "./lookup.ts";

@@ -8,7 +8,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import type { Handler } from "../../serving/listeners/http/endpoint.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { Policy } from "../../serving/policy.ts";
-import { waitFor } from "../../serving/wait.ts";
+import { waitFor } from "../../serving/follow/wait.ts";
 import { queryHeaders, seenRevision, waitMsOf } from "./blocking.ts";
 import { hasFlag, type ConsulCall } from "./call.ts";
 

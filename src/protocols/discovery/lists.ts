@@ -3,10 +3,10 @@
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Core } from "../../serving/contract.ts";
 import type { HttpCall } from "../../serving/listeners/http/endpoint.ts";
-import { waitFor } from "../../serving/wait.ts";
+import { waitFor } from "../../serving/follow/wait.ts";
 import { InstanceFeed } from "../common/instance-feed.ts";
 import { groupInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { instanceJson } from "./instances.ts";
 import { Zones } from "./zones.ts";
 

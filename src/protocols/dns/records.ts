@@ -4,7 +4,7 @@ import type { Answer, Question, SoaAnswer } from "dns-packet";
 import { isIP, isIPv4 } from "node:net";
 import type { Caller } from "../../serving/contract.ts";
 import type { MemberFacts } from "../../serving/member.ts";
-import { ordered } from "../../serving/ordering.ts";
+import { ordered } from "../../serving/reads/ordering.ts";
 import { canonicalIp } from "../../base/net/ip-address.ts";
 import { nodeAsSeenBy } from "../../state/registry/data/nodes.ts";
 import {
@@ -20,7 +20,7 @@ import { portOf, serversOf } from "../consul/servers.ts";
 import { regionsOf } from "../common/regions.ts";
 import { instancesNamed } from "../common/services.ts";
 import { filterInSteps, finish, type Steps } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { AliasAddresses } from "./alias-addresses.ts";
 import { domainOf, labelOfIp, meaningOf, type Meaning } from "./names.ts";
 import { hostOfRegisteredNode } from "./nodes.ts";

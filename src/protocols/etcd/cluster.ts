@@ -17,7 +17,7 @@ import {
   type StatusResponse,
 } from "./messages.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
-import { isServing } from "../../serving/sending-away.ts";
+import { isServing } from "../../serving/clients/sending-away.ts";
 
 /** The version of etcd whose API this is. Clients look at it before they use newer calls. */
 export const apiVersion = "3.6.0";

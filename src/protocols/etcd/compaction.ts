@@ -4,7 +4,7 @@
  */
 
 import type { Caller } from "../../serving/contract.ts";
-import { allKeysResource } from "../../serving/key-resources.ts";
+import { allKeysResource } from "../../serving/access/key-resources.ts";
 import type { GrpcCall } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { changeRecord, readRecord } from "../common/records.ts";

@@ -4,8 +4,8 @@ import { randomInt } from "node:crypto";
 import { keyspaceLimits } from "../../state/keyspace/limits.ts";
 import { keyRoots } from "../../state/keyspace/model.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { allKeysResource } from "../../serving/key-resources.ts";
-import { mayUseLease } from "../../serving/lease-owners.ts";
+import { allKeysResource } from "../../serving/access/key-resources.ts";
+import { mayUseLease } from "../../serving/access/lease-owners.ts";
 import { timeouts } from "../../serving/limits.ts";
 import { renewalError } from "../../serving/member.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
@@ -27,7 +27,7 @@ import { bytesOf, leaseIdOf, leaseNameOf } from "./names.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { compareText } from "../../base/lib/names.ts";
 import { filterInSteps, sortInSteps } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 
 /** Shorter leases become this long. As in etcd. */
 const ttlMin = 2;

@@ -5,7 +5,7 @@ import { route, type Route } from "../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { apiVersion } from "./cluster.ts";
-import { isOtherBetter } from "../../serving/sending-away.ts";
+import { isOtherBetter } from "../../serving/clients/sending-away.ts";
 
 const health = route("GET", "/health", policies.probe, async ({ caller, query }) => {
   // Liveness probes ask with `serializable`.

@@ -6,9 +6,9 @@ import { LongResponse, type GrpcCall } from "../../serving/listeners/grpc/method
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { consumedBy, readKeys, recordConsumer } from "../common/keys/consumer-keys.ts";
 import type { ReadBudget } from "../common/read-budget.ts";
-import { ResponseCache } from "../../serving/response-cache.ts";
+import { ResponseCache } from "../../serving/reads/response-cache.ts";
 import { type Steps } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { firstReadable } from "./compaction.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";

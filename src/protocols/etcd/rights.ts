@@ -2,7 +2,7 @@
 
 import type { KeyRange } from "../../state/keyspace/model.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { rangeResource } from "../../serving/key-resources.ts";
+import { rangeResource } from "../../serving/access/key-resources.ts";
 import { policies as shared, type Policy } from "../../serving/policy.ts";
 
 export const policies = {

@@ -1,16 +1,16 @@
 /** Watches: a stream carries any number of them. */
 
-import { holderOf, type Holder } from "../../serving/shares.ts";
+import { holderOf, type Holder } from "../../serving/overload/shares.ts";
 import type { Key, KeyChange, KeyRange } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { Following, Sink } from "../../serving/follow/selection.ts";
-import type { TrackedStream } from "../../serving/propagation.ts";
+import type { TrackedStream } from "../../serving/follow/propagation.ts";
 import { consumedBy, readKeys } from "../common/keys/consumer-keys.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
-import { tooManyNames, WatchedNames } from "../../serving/watched-names.ts";
+import { tooManyNames, WatchedNames } from "../../serving/follow/watched-names.ts";
 import { firstWatchable, revisionToResume } from "./compaction.ts";
 import { headerOf } from "./header.ts";
 import {

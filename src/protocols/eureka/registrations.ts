@@ -8,7 +8,7 @@ import { bodySizes, readText } from "../../serving/listeners/http/body.ts";
 import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { policies } from "../../serving/policy.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { serviceResource } from "../../serving/access/rights.ts";
 import { overrideStatusOf } from "../common/services.ts";
 import { serviceInPath } from "./applications.ts";
 import { fieldsOf, prefixes } from "./fields.ts";

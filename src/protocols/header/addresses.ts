@@ -8,7 +8,7 @@ import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { hostAndPort, withoutBrackets } from "../../base/lib/host-and-port.ts";
 import { statusOf, type Declaration } from "../../state/registry/model.ts";
 import { mapInSteps } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 
 type Address = Pick<Declaration, "scheme" | "host" | "port">;
 

@@ -1,6 +1,6 @@
 /** Read, decide and write on keys, as one atomic step. */
 
-import { writeIf, isUnchanged } from "../../serving/update.ts";
+import { writeIf, isUnchanged } from "../../serving/writes/update.ts";
 import type { Operation } from "../../state/keyspace/model.ts";
 import type { Caller, WriteLimits } from "../../serving/contract.ts";
 import { timeouts } from "../../serving/limits.ts";

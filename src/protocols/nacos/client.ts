@@ -1,8 +1,8 @@
 /** A gRPC client is its connection: its instances and its subscriptions last as long as that. */
 
 import { randomUUID } from "node:crypto";
-import { serviceResource, type Resource } from "../../serving/rights.ts";
-import { namesOfListener, type Program } from "../../serving/configuration-listeners.ts";
+import { serviceResource, type Resource } from "../../serving/access/rights.ts";
+import { namesOfListener, type Program } from "../../serving/clients/configuration-listeners.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { connectionSession, type Declaration } from "../../state/registry/model.ts";
@@ -12,10 +12,10 @@ import {
   type Departure,
   type PresentClient,
   type PresentInstance,
-} from "../../serving/presence.ts";
+} from "../../serving/writes/presence.ts";
 import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import { frameOf } from "../../serving/listeners/grpc/framing.ts";
-import { WatchedNames } from "../../serving/watched-names.ts";
+import { WatchedNames } from "../../serving/follow/watched-names.ts";
 import type { GivenName } from "./configuration-fields.ts";
 import { configurationResource } from "./configurations.ts";
 import type { Accepted } from "./listen-batch.ts";

@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import { z } from "zod";
-import { shortCopy, type Program } from "../../serving/configuration-listeners.ts";
+import { shortCopy, type Program } from "../../serving/clients/configuration-listeners.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import type { GrpcCall } from "../../serving/listeners/grpc/method.ts";

@@ -16,7 +16,7 @@ import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { metadataFile, readMetadata } from "./archive-metadata.ts";
 import { readName, readPublication } from "./configuration-fields.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { configurationResource, type Listed, type Publication } from "./configurations.ts";
 import { decodeConfiguration } from "./stored-configuration.ts";
 import { filesInZip, unzip, zippedFilesMax, zipTexts, type ZippedFile } from "./zip.ts";

@@ -21,10 +21,10 @@ import type { MachineView } from "../../state/machine/view.ts";
 import type { KeyspaceView } from "../../state/keyspace/view.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { authorInWords } from "../../base/lib/person.ts";
-import type { Resource } from "../../serving/rights.ts";
+import type { Resource } from "../../serving/access/rights.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { filterInSteps } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { changeKeys, type Decision, type Writer } from "./change-keys.ts";
 import { allRecords, recordWriter } from "./records.ts";
 import {

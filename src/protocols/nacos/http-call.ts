@@ -7,7 +7,7 @@ import { json, text, type HttpResponse, type WholeResponse } from "../../serving
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import { route, type Method, type Route, type HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { serviceResource } from "../../serving/access/rights.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
 import { archiveBytesMax } from "./configuration-fields.ts";

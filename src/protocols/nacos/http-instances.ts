@@ -7,7 +7,7 @@ import { json, type HttpResponse } from "../../serving/listeners/http/response.t
 import { effective, type Instance, type InstanceKey } from "../../state/registry/model.ts";
 import { numbersAsText, parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { filterInSteps } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { absent, failure, longSuccess, placeIn, success, type NacosCall } from "./http-call.ts";
 import type { Update } from "./instance-update.ts";
 import {

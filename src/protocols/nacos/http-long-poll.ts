@@ -1,14 +1,14 @@
 /** HTTP clients wait for changes of their configurations with a long poll. */
 
 import { unescape } from "node:querystring";
-import { shortCopy } from "../../serving/configuration-listeners.ts";
-import { waitFor } from "../../serving/wait.ts";
+import { shortCopy } from "../../serving/clients/configuration-listeners.ts";
+import { waitFor } from "../../serving/follow/wait.ts";
 import { configurationKeyName } from "../../state/keyspace/configuration-keys.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
-import { tooManyNames } from "../../serving/watched-names.ts";
+import { tooManyNames } from "../../serving/follow/watched-names.ts";
 import { listenedMax, type GivenName } from "./configuration-fields.ts";
 import { hasChanged } from "./configurations.ts";
 import type { NacosCall } from "./http-call.ts";

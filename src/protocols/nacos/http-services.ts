@@ -4,7 +4,7 @@ import { z } from "zod";
 import type { MachineView } from "../../state/machine/view.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { groupInSteps, type Steps } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";
 import { absent, failure, longSuccess, placeIn, success, type NacosCall } from "./http-call.ts";
 import { metadataIn } from "./http-instances.ts";

@@ -5,7 +5,7 @@ import {
   shortCopy,
   type Listener,
   type Program,
-} from "../../serving/configuration-listeners.ts";
+} from "../../serving/clients/configuration-listeners.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import type { Following } from "../../serving/follow/selection.ts";
 import { configurationKeyName, type ConfigurationName } from "../../state/keyspace/configuration-keys.ts";

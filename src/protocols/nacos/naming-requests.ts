@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { policies } from "../../serving/policy.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { serviceResource } from "../../serving/access/rights.ts";
 import { leaseMs } from "./client.ts";
 import { declarationOf, givenInstance, idOf } from "./instances.ts";
 import { defaultGroup, namespaceOf, placeOf, registryPlace, type Place } from "./names.ts";

@@ -17,7 +17,7 @@ import { jsonText } from "../../base/lib/long-text.ts";
 import type { Body } from "../../serving/listeners/http/response.ts";
 import { bodyOf } from "../../serving/listeners/http/long-response.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 
 const header = message({ key: [1, text], value: [2, text] });
 const metadata = message({ type: [3, text], headers: [7, repeated(embedded(() => header))] });

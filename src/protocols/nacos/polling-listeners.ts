@@ -10,10 +10,10 @@ import {
   shortCopy,
   type Listener,
   type Program,
-} from "../../serving/configuration-listeners.ts";
+} from "../../serving/clients/configuration-listeners.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
-import { holderOf, type Holder } from "../../serving/shares.ts";
-import { WatchedNames } from "../../serving/watched-names.ts";
+import { holderOf, type Holder } from "../../serving/overload/shares.ts";
+import { WatchedNames } from "../../serving/follow/watched-names.ts";
 import { configurationKeyName } from "../../state/keyspace/configuration-keys.ts";
 import type { Accepted } from "./listen-batch.ts";
 

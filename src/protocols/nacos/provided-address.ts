@@ -17,7 +17,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isInForce } from "../../state/common/versions.ts";
 import type { Declaration, Instance, InstanceKey } from "../../state/registry/model.ts";
 import type { Caller } from "../../serving/contract.ts";
-import type { Departure, PresentInstance } from "../../serving/presence.ts";
+import type { Departure, PresentInstance } from "../../serving/writes/presence.ts";
 import type { ProvidedAddresses } from "./provided-addresses.ts";
 import { deregister, isOfConnection, register } from "./registrations.ts";
 import { announceLeaving, handOverMs, markedAsShared, needsTakeOver, sharingOf } from "./shared-address.ts";

@@ -2,7 +2,7 @@
 
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import type { Declaration, InstanceKey } from "../../state/registry/model.ts";
-import type { Departure } from "../../serving/presence.ts";
+import type { Departure } from "../../serving/writes/presence.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { ProvidedAddress } from "./provided-address.ts";
 import { ProvidedAddresses } from "./provided-addresses.ts";

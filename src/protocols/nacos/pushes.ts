@@ -1,6 +1,6 @@
 /** The pushes to one gRPC client. Clients never poll, so a push is repeated until it is acknowledged. */
 
-import type { TrackedStream } from "../../serving/propagation.ts";
+import type { TrackedStream } from "../../serving/follow/propagation.ts";
 import { frameOf, type Frame } from "../../serving/listeners/grpc/framing.ts";
 import { isBlocked } from "../../base/net/slow-reader.ts";
 import { messageOf, type EncodeFields, type PayloadStream } from "./payload.ts";

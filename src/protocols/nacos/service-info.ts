@@ -4,7 +4,7 @@ import type { MachineView } from "../../state/machine/view.ts";
 import { hostOf, type Host } from "./instances.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { listTime } from "./list-clock.ts";
 import { groupedName, registryServiceName, type Place } from "./names.ts";
 import { findServiceRecord } from "./services.ts";

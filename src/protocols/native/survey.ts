@@ -4,7 +4,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ServingCore } from "../../serving/contract.ts";
-import { endingAmong } from "../../serving/ending-credentials.ts";
+import { endingAmong } from "../../serving/clients/ending-credentials.ts";
 import { serviceJson } from "./schema/render.ts";
 import { onCheck, problemsSeenByOne } from "../../api/diagnosis/cluster.ts";
 import { holdsOf, isOnlyHeld } from "../../api/diagnosis/holds.ts";

@@ -2,7 +2,7 @@
 
 import type { RegistryEvent } from "../../state/machine/commands.ts";
 import type { MachineView } from "../../state/machine/view.ts";
-import type { Topic } from "../../serving/feeds.ts";
+import type { Topic } from "../../serving/follow/feeds.ts";
 
 export type ServiceNames = ReadonlySet<string>;
 

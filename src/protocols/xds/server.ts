@@ -2,7 +2,7 @@
 
 import type { ProtocolServer } from "../../serving/listeners/acceptor.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
-import { Feeds } from "../../serving/feeds.ts";
+import { Feeds } from "../../serving/follow/feeds.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { memoize } from "../../base/lib/memoize.ts";
 import { streaming } from "../../serving/listeners/grpc/method.ts";

@@ -9,7 +9,7 @@ import type { MachineView } from "../../state/machine/view.ts";
 import type { MemberFacts } from "../../serving/member.ts";
 import { membersWithHealth } from "../../serving/member-health.ts";
 import { descendantCount, ephemeralsOf, sessionLimits } from "./tree.ts";
-import { isServing } from "../../serving/sending-away.ts";
+import { isServing } from "../../serving/clients/sending-away.ts";
 
 /** The release of ZooKeeper whose protocol this is. Clients look at it before they use newer requests. */
 const version = "3.9.4-rollcall";

@@ -4,8 +4,8 @@
  */
 
 import type { Socket } from "node:net";
-import { isKeysOperator } from "../../serving/lease-owners.ts";
-import type { Holder } from "../../serving/shares.ts";
+import { isKeysOperator } from "../../serving/access/lease-owners.ts";
+import type { Holder } from "../../serving/overload/shares.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { JuteError, JuteReader, JuteWriter } from "../../base/lib/jute.ts";
@@ -30,7 +30,7 @@ import { Output } from "./output.ts";
 import { Pipeline } from "./pipeline.ts";
 import { serveRead } from "./reads.ts";
 import { SaslExchange, SaslRefusals } from "./sasl.ts";
-import { RenewalRounds } from "../../serving/renewal-rounds.ts";
+import { RenewalRounds } from "../../serving/writes/renewal-rounds.ts";
 import { Session } from "./session.ts";
 import { pathOf } from "../../state/keyspace/node-names.ts";
 import { Watches, type Watcher } from "./watches.ts";

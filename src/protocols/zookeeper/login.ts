@@ -9,7 +9,7 @@ import { credentialsOf } from "../../serving/listeners/http/credentials.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import type { IncomingRequest } from "../../serving/request.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
-import { isKeysOperator } from "../../serving/lease-owners.ts";
+import { isKeysOperator } from "../../serving/access/lease-owners.ts";
 import { policies as shared, type Policy } from "../../serving/policy.ts";
 import { anyone, digestIdentity, tokenIdentities, type Identities } from "./access-lists.ts";
 import { ZooKeeperError } from "./errors.ts";

@@ -6,10 +6,10 @@
  */
 
 import type { DescribedInstance, Key } from "../../state/keyspace/model.ts";
-import { needsOfProviderKey } from "../../serving/command-rights.ts";
-import { servicesBelow } from "../../serving/provider-keys.ts";
+import { needsOfProviderKey } from "../../serving/access/command-rights.ts";
+import { servicesBelow } from "../../serving/access/provider-keys.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { serviceResource, withoutFirstSlash, type Resource } from "../../serving/rights.ts";
+import { serviceResource, withoutFirstSlash, type Resource } from "../../serving/access/rights.ts";
 import { announcesVisibleService, seesService } from "../common/keys/visible-keys.ts";
 import { nodeName, pathOf } from "../../state/keyspace/node-names.ts";
 import { isMadeFromInstance } from "./tree.ts";

@@ -5,7 +5,7 @@
  */
 
 import { timeouts } from "../../serving/limits.ts";
-import { errorOfFailure } from "../../serving/update.ts";
+import { errorOfFailure } from "../../serving/writes/update.ts";
 import type { TransactionResult } from "../../state/keyspace/commands.ts";
 import { endsCommand } from "../../state/keyspace/node-writes.ts";
 import { toZooKeeperError, ZooKeeperError } from "./errors.ts";

@@ -5,7 +5,7 @@ import type { Key } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { changesForConsumers, consumedBy } from "../common/keys/consumer-keys.ts";
 import type { ReadBudget } from "../common/read-budget.ts";
-import { ResponseCache } from "../../serving/response-cache.ts";
+import { ResponseCache } from "../../serving/reads/response-cache.ts";
 import { hasPermission, permissions, shownAccessList, writeAccessList } from "./access-lists.ts";
 import type { Client } from "./client.ts";
 import { ZooKeeperError } from "./errors.ts";

@@ -9,7 +9,7 @@ import { randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
-import { mayUseLease } from "../../serving/lease-owners.ts";
+import { mayUseLease } from "../../serving/access/lease-owners.ts";
 import { renewalError } from "../../serving/member.ts";
 import { timeouts } from "../../serving/limits.ts";
 import { writerOf } from "./client.ts";
@@ -17,7 +17,7 @@ import { continueSession } from "./continued-sessions.ts";
 import { ZooKeeperError } from "./errors.ts";
 import { resumedName } from "../../state/keyspace/node-names.ts";
 import { sessionLimits, sessionName } from "./tree.ts";
-import { isServing } from "../../serving/sending-away.ts";
+import { isServing } from "../../serving/clients/sending-away.ts";
 
 /** A third of the timeout may have passed since the last ping, and Java's client pauses up to 2 s before it connects. */
 const movableFromMs = 10_000;

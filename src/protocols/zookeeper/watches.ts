@@ -7,12 +7,12 @@
  */
 
 import type { Steps } from "../../base/lib/steps.ts";
-import type { Holder } from "../../serving/shares.ts";
+import type { Holder } from "../../serving/overload/shares.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import type { Following } from "../../serving/follow/selection.ts";
-import { ownWorkInTurns, restOfWriteInTurns } from "../../serving/long-work.ts";
-import { WatchedNames } from "../../serving/watched-names.ts";
+import { ownWorkInTurns, restOfWriteInTurns } from "../../serving/overload/long-work.ts";
+import { WatchedNames } from "../../serving/follow/watched-names.ts";
 import type { ListChange } from "../common/keys/drained-providers.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
 import { parentOf, pathOf } from "../../state/keyspace/node-names.ts";

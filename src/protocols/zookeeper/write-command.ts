@@ -1,8 +1,8 @@
 /** Makes one command of a group of writes, and reads each request's outcome from its results. */
 
 import { RollcallError } from "../../base/lib/errors.ts";
-import { writerLimitsOf } from "../../serving/lease-owners.ts";
-import { Conflict } from "../../serving/update.ts";
+import { writerLimitsOf } from "../../serving/access/lease-owners.ts";
+import { Conflict } from "../../serving/writes/update.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import type { NodeWrite, TransactionResult } from "../../state/keyspace/commands.ts";
 import type { OperationResult } from "../../state/keyspace/model.ts";

@@ -1,6 +1,6 @@
 /** Reads the requests that change nodes, and checks their rights. pipeline.ts commits them. */
 
-import { isUnchanged } from "../../serving/update.ts";
+import { isUnchanged } from "../../serving/writes/update.ts";
 import type { Comparison, KeyFacts, Operation, OperationResult } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import type { NewNode } from "../../state/keyspace/commands.ts";
@@ -8,7 +8,7 @@ import { check, mustExist, noData, stepsToCreate } from "../../state/keyspace/no
 import { withNumber } from "../../state/keyspace/sequence-numbers.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { announcedBy } from "../../serving/provider-keys.ts";
+import { announcedBy } from "../../serving/access/provider-keys.ts";
 import { withOrigin } from "../common/keys/copied-keys.ts";
 import { instanceToPut } from "../common/keys/described-instance.ts";
 import { stillDrained } from "../common/keys/drained-providers.ts";

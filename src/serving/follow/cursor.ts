@@ -8,7 +8,7 @@ import type { Steps } from "../../base/lib/steps.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
 import type { RegistryEvent } from "../../state/machine/commands.ts";
 import type { Core } from "../contract.ts";
-import type { Rights } from "../rights.ts";
+import type { Rights } from "../access/rights.ts";
 import { FollowerIndex, type Group } from "./follower-index.ts";
 import type { Following, Selection, Sink } from "./selection.ts";
 

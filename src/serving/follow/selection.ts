@@ -4,8 +4,8 @@ import type { Steps } from "../../base/lib/steps.ts";
 import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import type { ServiceEvent } from "../../state/registry/commands.ts";
-import type { Consumed } from "../clients.ts";
-import { serviceResource, type Rights } from "../rights.ts";
+import type { Consumed } from "../clients/clients.ts";
+import { serviceResource, type Rights } from "../access/rights.ts";
 
 /** Make one with `selectServices`, or with `selectKeys` in protocols/common/keys. */
 export interface Selection<Change> {

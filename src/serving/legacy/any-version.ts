@@ -22,7 +22,7 @@ import type { Instance } from "../../state/registry/model.ts";
 import type { Caller } from "../contract.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { timeouts } from "../limits.ts";
-import { Conflict } from "../update.ts";
+import { Conflict } from "../writes/update.ts";
 import { declaredResults, isUntyped, markOf, marks, readUntyped, writeUntyped } from "./untyped-checks.ts";
 
 const translatedChecks = cachedPerInstance((instance: Instance) => [

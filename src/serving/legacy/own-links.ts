@@ -7,8 +7,8 @@ import { recordId } from "../../api/diagnosis/links.ts";
 import { coversName, type Grant } from "../../base/lib/access-token.ts";
 import { linksNamespace, servicesOfLink } from "../../base/lib/link-marks.ts";
 import type { MachineView } from "../../state/machine/view.ts";
-import type { Identity } from "../identity.ts";
-import { Rights, serviceResource } from "../rights.ts";
+import type { Identity } from "../access/identity.ts";
+import { Rights, serviceResource } from "../access/rights.ts";
 
 export class OwnLinks {
   #revision = -1;

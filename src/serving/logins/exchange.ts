@@ -9,7 +9,7 @@ import { loginPrefix } from "../../base/lib/person.ts";
 import type { Login } from "../../state/administration/view.ts";
 import type { Caller, Core, WriteLimits } from "../contract.ts";
 import { preview } from "../input/invalid.ts";
-import { RefusalLog } from "../refusals.ts";
+import { RefusalLog } from "../access/refusals.ts";
 import type { Issuer } from "./issuer.ts";
 import type { Libraries } from "./libraries.ts";
 import { matchingRules, notAdmitted, personIn } from "./rules.ts";

@@ -4,7 +4,7 @@
  *
  * Two bounds: the number of requests, some of which are reserved for those of high priority; and the pressure
  * (pressure.ts), under which a part of the requests is refused, those of the lowest priority first. Requests
- * that wait for a change are counted in subscriptions.ts instead.
+ * that wait for a change are counted in follow/subscriptions.ts instead.
  */
 
 import type { Priority } from "../policy.ts";

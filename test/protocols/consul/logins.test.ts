@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { afterEach, expect, test, vi } from "vitest";
 import { noteRegisteredLogins } from "../../../src/protocols/consul/logins.ts";
 import { consulRoutes } from "../../../src/protocols/consul/routes.ts";
-import { LoginRenewals } from "../../../src/serving/login-renewals.ts";
+import { LoginRenewals } from "../../../src/serving/access/login-renewals.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
 import { rollcall } from "../../cli/commands.ts";

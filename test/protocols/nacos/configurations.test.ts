@@ -10,7 +10,7 @@ import { configurationEndpoints } from "../../../src/protocols/nacos/endpoints.t
 import { filesInZip, unzip, zipTexts } from "../../../src/protocols/nacos/zip.ts";
 import { RollcallError } from "../../../src/base/lib/errors.ts";
 import { finish, type Steps } from "../../../src/base/lib/steps.ts";
-import { inTurns } from "../../../src/serving/long-work.ts";
+import { inTurns } from "../../../src/serving/overload/long-work.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { until } from "../native/harness.ts";
 import type { LocalMember } from "../../support/local-member.ts";

@@ -3,8 +3,8 @@
 import { hash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { unknownStaleMs } from "../../../src/serving/member.ts";
-import { seal } from "../../../src/serving/temporary-secrets.ts";
-import { failureLimits } from "../../../src/serving/tokens.ts";
+import { seal } from "../../../src/serving/access/temporary-secrets.ts";
+import { failureLimits } from "../../../src/serving/access/tokens.ts";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import { register } from "../../support/commands.ts";
 import { serveHttp, token } from "./serve-nacos.ts";

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { failureLimits } from "../../../src/serving/tokens.ts";
+import { failureLimits } from "../../../src/serving/access/tokens.ts";
 import { endpoints, pathsOf } from "../../../src/protocols/native/endpoints.ts";
 import { accessRights, type AccessToken } from "../../../src/base/lib/access-token.ts";
 import { loggerTo } from "../../../src/base/observability/logger.ts";

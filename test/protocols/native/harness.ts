@@ -14,7 +14,7 @@ import {
   type HttpServerOptions,
 } from "../../../src/serving/listeners/http/http-server.ts";
 import { openApiDocument } from "../../../src/protocols/native/docs/openapi.ts";
-import { ownWorkInTurns } from "../../../src/serving/long-work.ts";
+import { ownWorkInTurns } from "../../../src/serving/overload/long-work.ts";
 import type { Route } from "../../../src/serving/listeners/http/endpoint.ts";
 import { MemberCore, type CoreOptions } from "../../../src/serving/core.ts";
 import { silentLogger } from "../../../src/base/observability/logger.ts";

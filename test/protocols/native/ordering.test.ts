@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { finish } from "../../../src/base/lib/steps.ts";
-import { ordered as orderedInSteps, Rotation, type OrderInput } from "../../../src/serving/ordering.ts";
+import { ordered as orderedInSteps, Rotation, type OrderInput } from "../../../src/serving/reads/ordering.ts";
 import { plainHealth, type Instance } from "../../../src/state/registry/model.ts";
 import { aDeclaration, aKey } from "../../support/commands.ts";
 import { checkProperty } from "../../support/property.ts";

@@ -8,7 +8,7 @@ import { RollcallError } from "../../../src/base/lib/errors.ts";
 import { silentLogger, type LogFields, type Logger } from "../../../src/base/observability/logger.ts";
 import { unknownStaleMs } from "../../../src/serving/member.ts";
 import { policies } from "../../../src/serving/policy.ts";
-import { RefusalLog } from "../../../src/serving/refusals.ts";
+import { RefusalLog } from "../../../src/serving/access/refusals.ts";
 import { noOutput } from "../../../src/serving/request.ts";
 import { rollcall, type Ended } from "../../cli/commands.ts";
 import { servedMember } from "../../cli/served-member.ts";
@@ -16,7 +16,7 @@ import { aWorld } from "../../guarantees/world.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
 import { aRequest } from "../../support/local-core.ts";
 import { serve, type Reply, type Served } from "./harness.ts";
-import { failureLimits } from "../../../src/serving/tokens.ts";
+import { failureLimits } from "../../../src/serving/access/tokens.ts";
 
 const dayMs = 86_400_000;
 

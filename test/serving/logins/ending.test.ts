@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { removeExpiredLogins } from "../../../src/serving/logins/ending.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
-import { failureLimits } from "../../../src/serving/tokens.ts";
+import { failureLimits } from "../../../src/serving/access/tokens.ts";
 import { aRequest } from "../../support/local-core.ts";
 import { withIssuer, type WithIssuer } from "./harness.ts";
 

@@ -13,7 +13,7 @@ import { declarationDefaults } from "../../../state/registry/declaration.ts";
 import { effective, type Instance, type InstanceKey } from "../../../state/registry/model.ts";
 import type { KeyQuery, KeysFound } from "../../../state/keyspace/view.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
-import type { Consumed } from "../../../serving/clients.ts";
+import type { Consumed } from "../../../serving/clients/clients.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { describedByKey } from "./described-instance.ts";
 import { isDrained, listChanges, type ListChange } from "./drained-providers.ts";

@@ -4,8 +4,8 @@
  */
 
 import type { Key } from "../../../state/keyspace/model.ts";
-import { keyResource } from "../../../serving/key-resources.ts";
-import { serviceResource, type Rights } from "../../../serving/rights.ts";
+import { keyResource } from "../../../serving/access/key-resources.ts";
+import { serviceResource, type Rights } from "../../../serving/access/rights.ts";
 import { describedByKey } from "./described-instance.ts";
 import type { ListChange } from "./drained-providers.ts";
 

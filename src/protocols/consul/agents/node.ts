@@ -8,7 +8,7 @@ import { RollcallError } from "../../../base/lib/errors.ts";
 import { marks } from "../../../serving/legacy/untyped-checks.ts";
 import { body } from "../../../serving/listeners/http/body.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
-import { serviceResource } from "../../../serving/rights.ts";
+import { serviceResource } from "../../../serving/access/rights.ts";
 import { isInForce } from "../../../state/common/versions.ts";
 import {
   agentReach,

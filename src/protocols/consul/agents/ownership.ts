@@ -10,7 +10,7 @@ import { agentHeader } from "../../../base/lib/agent-protocol.ts";
 import { anonymousName } from "../../../base/lib/anonymous.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { invalidArgument, preview } from "../../../serving/input/invalid.ts";
-import { allServices, serviceResource } from "../../../serving/rights.ts";
+import { allServices, serviceResource } from "../../../serving/access/rights.ts";
 import { aliveCheckOf, hasLivingAgent } from "../../../state/registry/agents.ts";
 import type { Instance } from "../../../state/registry/model.ts";
 import type { ConsulCall } from "../call.ts";

@@ -10,7 +10,7 @@ import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { body } from "../../../serving/listeners/http/body.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
-import { serviceResource } from "../../../serving/rights.ts";
+import { serviceResource } from "../../../serving/access/rights.ts";
 import { agentReach } from "../../../state/registry/agents.ts";
 import { checkStatuses, type Check, type Reach } from "../../../state/registry/checks.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";

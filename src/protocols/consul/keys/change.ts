@@ -1,11 +1,11 @@
 /** Changes of keys. Each verb decides by the present key, as Consul does. */
 
 import type { Caller } from "../../../serving/contract.ts";
-import { originOf } from "../../../serving/identity.ts";
-import { keyResource } from "../../../serving/key-resources.ts";
+import { originOf } from "../../../serving/access/identity.ts";
+import { keyResource } from "../../../serving/access/key-resources.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
-import { SharedWrites } from "../../../serving/shared-writes.ts";
-import { isUnchanged, writeIf } from "../../../serving/update.ts";
+import { SharedWrites } from "../../../serving/writes/shared-writes.ts";
+import { isUnchanged, writeIf } from "../../../serving/writes/update.ts";
 import {
   keyRoots,
   prefixRange,

@@ -7,7 +7,7 @@ import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
 import { hasLivingAgent } from "../../../state/registry/agents.ts";
 import { isNode, nodesPlace, ownHold, type Instance } from "../../../state/registry/model.ts";
 import type { Caller, ServingCore } from "../../../serving/contract.ts";
-import { serviceResource } from "../../../serving/rights.ts";
+import { serviceResource } from "../../../serving/access/rights.ts";
 import { Directory } from "../directory.ts";
 import { factsOf } from "../facts.ts";
 import { durationMs } from "../go-values.ts";

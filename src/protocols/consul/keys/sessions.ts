@@ -13,9 +13,9 @@ import { json, type HttpResponse } from "../../../serving/listeners/http/respons
 import { optionalBody } from "../../../serving/listeners/http/body.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { preview } from "../../../serving/input/invalid.ts";
-import { allKeysResource, keyResource } from "../../../serving/key-resources.ts";
-import { mayUseLease } from "../../../serving/lease-owners.ts";
-import { inTurns } from "../../../serving/long-work.ts";
+import { allKeysResource, keyResource } from "../../../serving/access/key-resources.ts";
+import { mayUseLease } from "../../../serving/access/lease-owners.ts";
+import { inTurns } from "../../../serving/overload/long-work.ts";
 import { queryHeaders, waitUntil } from "../blocking.ts";
 import type { ConsulCall } from "../call.ts";
 import { durationField, fields, lenientBody, textField } from "../fields.ts";

@@ -5,7 +5,7 @@
 
 import { nameWithSingleSlashes } from "../../../base/lib/slashes.ts";
 import type { Caller } from "../../../serving/contract.ts";
-import { keyResource } from "../../../serving/key-resources.ts";
+import { keyResource } from "../../../serving/access/key-resources.ts";
 import { keyRoots, prefixRange, type KeyRange } from "../../../state/keyspace/model.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
 import { nameBytes } from "./entry.ts";

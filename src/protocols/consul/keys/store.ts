@@ -4,7 +4,7 @@ import type { Caller } from "../../../serving/contract.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { readBytes } from "../../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
-import { waitFor } from "../../../serving/wait.ts";
+import { waitFor } from "../../../serving/follow/wait.ts";
 import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
 import { recordConsumer } from "../../common/keys/consumer-keys.ts";
 import { selectKeys } from "../../common/keys/key-selection.ts";

@@ -5,7 +5,7 @@ import { json, type HttpResponse } from "../../../serving/listeners/http/respons
 import { bodySizes, readBytes } from "../../../serving/listeners/http/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
 import type { JsonRules } from "../../../serving/input/json-scan.ts";
-import { inTurns, restOfWriteInTurns } from "../../../serving/long-work.ts";
+import { inTurns, restOfWriteInTurns } from "../../../serving/overload/long-work.ts";
 import type { ConsulCall } from "../call.ts";
 import { bodyCounts } from "../definition-fields.ts";
 import { fields, textField } from "../fields.ts";

@@ -5,7 +5,7 @@
 
 import { ownVersion } from "../../../base/config/package.ts";
 import { grantsJson } from "../../../base/lib/access-token.ts";
-import { Rights } from "../../../serving/rights.ts";
+import { Rights } from "../../../serving/access/rights.ts";
 import { problemKinds } from "../../../serving/listeners/http/problem.ts";
 
 export interface Example {

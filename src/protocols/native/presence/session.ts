@@ -14,7 +14,7 @@ import {
   Presence,
   type PresentClient,
   type PresentInstance,
-} from "../../../serving/presence.ts";
+} from "../../../serving/writes/presence.ts";
 import type { Subscription } from "../../../serving/contract.ts";
 import { timeouts } from "../../../serving/limits.ts";
 

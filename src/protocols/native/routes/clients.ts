@@ -3,7 +3,7 @@
 import type { ClientList, ClusterClient } from "../../../api/types.ts";
 import { clientList } from "../../../api/schemas.ts";
 import { showingWindowMs } from "../../../api/diagnosis/teams.ts";
-import { endingAmong } from "../../../serving/ending-credentials.ts";
+import { endingAmong } from "../../../serving/clients/ending-credentials.ts";
 import { anonymousName } from "../../../base/lib/anonymous.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";

@@ -2,7 +2,7 @@
 
 import type { Explanation, Json } from "../../../api/types.ts";
 import { joinNames } from "../../../base/lib/names.ts";
-import { waitFor } from "../../../serving/wait.ts";
+import { waitFor } from "../../../serving/follow/wait.ts";
 import { matches } from "../../../state/registry/query.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import type { InstanceFilter, ServiceSummary } from "../../../state/registry/view.ts";
@@ -24,7 +24,7 @@ import { heldJson, instanceJson, splitJson } from "../schema/render.ts";
 import { serviceName, text } from "../../../serving/input/schema-parts.ts";
 import { order } from "../schema/request-schemas.ts";
 import { respondEncoded } from "./encoded-list.ts";
-import { ordered, Rotation } from "../../../serving/ordering.ts";
+import { ordered, Rotation } from "../../../serving/reads/ordering.ts";
 import { jsonText, type LongText } from "../../../base/lib/long-text.ts";
 import { filterInSteps } from "../../../base/lib/steps.ts";
 import { longJson, longText } from "../../../serving/listeners/http/long-response.ts";

@@ -1,7 +1,7 @@
 /** Shows the holds of expiry, lets an operator end them or turn them off, and lets a team release its own instances. */
 
 import { holds, released } from "../../../api/schemas.ts";
-import { HeldExpiry } from "../../../serving/held-expiry.ts";
+import { HeldExpiry } from "../../../serving/reads/held-expiry.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { json } from "../../../serving/listeners/http/response.ts";

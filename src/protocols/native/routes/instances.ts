@@ -6,7 +6,7 @@ import { RollcallError } from "../../../base/lib/errors.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyInPath, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import type { Caller } from "../../../serving/contract.ts";
-import { notAsked } from "../../../serving/polling.ts";
+import { notAsked } from "../../../serving/clients/polling.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";

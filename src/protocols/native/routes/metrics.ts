@@ -4,7 +4,7 @@ import { renderServices } from "../../../serving/metrics/service-metrics.ts";
 import { text } from "../../../serving/listeners/http/response.ts";
 import { server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import { allServices, clusterResource } from "../../../serving/rights.ts";
+import { allServices, clusterResource } from "../../../serving/access/rights.ts";
 import { survey } from "../survey.ts";
 import { largest } from "./usage.ts";
 import { renderUsage } from "../../../serving/metrics/usage-metrics.ts";

@@ -7,7 +7,7 @@ import { isProbe, serviceCheckId } from "../../../state/registry/checks.ts";
 import type { Patch } from "../../../state/registry/commands.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 import type { Caller } from "../../../serving/contract.ts";
-import { serviceResource } from "../../../serving/rights.ts";
+import { serviceResource } from "../../../serving/access/rights.ts";
 import { isInForce } from "../../../state/common/versions.ts";
 
 function isOperators({ view }: Caller, { incarnation }: Pick<Patch, "incarnation">): boolean {

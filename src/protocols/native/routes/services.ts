@@ -13,7 +13,7 @@ import { allRecords } from "../../nacos/records.ts";
 import { problemsOfService } from "../../../api/diagnosis/service.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
 import type { RegistryView } from "../../../state/registry/view.ts";
-import { inTurns } from "../../../serving/long-work.ts";
+import { inTurns } from "../../../serving/overload/long-work.ts";
 import { serviceJson } from "../schema/render.ts";
 import { serviceName, text } from "../../../serving/input/schema-parts.ts";
 import { ifChangedHeader } from "../../../serving/listeners/http/preconditions.ts";

@@ -15,11 +15,11 @@ import {
   revisionIn,
 } from "../../../serving/listeners/http/parameters.ts";
 import { serviceName, text } from "../../../serving/input/schema-parts.ts";
-import { serviceResource } from "../../../serving/rights.ts";
+import { serviceResource } from "../../../serving/access/rights.ts";
 import { coveredBy } from "../watch/filter.ts";
 import { WatchHub } from "../watch/hub.ts";
 import { mediaTypes, type WatchFormat } from "../watch/frames.ts";
-import { WatchedNames } from "../../../serving/watched-names.ts";
+import { WatchedNames } from "../../../serving/follow/watched-names.ts";
 
 /** How many services and prefixes one watch may name. */
 const namesMax = 1_000;

@@ -10,7 +10,7 @@ import { releasedMax } from "../../../base/lib/hold-causes.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import type { ServiceSettings } from "../../../state/registry/model.ts";
 import { changes, declaration, session, tags, version, weight } from "../../../serving/input/registration.ts";
-import { orders } from "../../../serving/ordering.ts";
+import { orders } from "../../../serving/reads/ordering.ts";
 import { namespaceParameter } from "../../../serving/listeners/http/parameters.ts";
 import { timeouts } from "../../../serving/limits.ts";
 import {

@@ -1,6 +1,6 @@
 /** One protocol's keys as names and values. A `key` is bytes as that protocol's clients know it; a `name` is stored. */
 
-import { writeIf, isUnchanged } from "../../../serving/update.ts";
+import { writeIf, isUnchanged } from "../../../serving/writes/update.ts";
 import type { Comparison, Key, KeyRange, Operation } from "../../../state/keyspace/model.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";

@@ -3,9 +3,9 @@
 import { keyRoots, prefixRange, type KeyRange } from "../../../state/keyspace/model.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
-import { allKeysResource, keyResource } from "../../../serving/key-resources.ts";
-import { needsOfProviderKey } from "../../../serving/command-rights.ts";
-import { announcedBy } from "../../../serving/provider-keys.ts";
+import { allKeysResource, keyResource } from "../../../serving/access/key-resources.ts";
+import { needsOfProviderKey } from "../../../serving/access/command-rights.ts";
+import { announcedBy } from "../../../serving/access/provider-keys.ts";
 import { instanceToPut } from "../../common/keys/described-instance.ts";
 import { hasPermission, permissions, tokenIdentities } from "../../zookeeper/access-lists.ts";
 import { writerOf, unscopedView } from "../../zookeeper/client.ts";

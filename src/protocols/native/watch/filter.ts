@@ -5,7 +5,7 @@ import type { ServiceEvent } from "../../../state/registry/commands.ts";
 import type { RegistryView } from "../../../state/registry/view.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { selectServices, type Selection } from "../../../serving/follow/selection.ts";
-import { serviceResource, type Resource } from "../../../serving/rights.ts";
+import { serviceResource, type Resource } from "../../../serving/access/rights.ts";
 
 /** The services named, and those with one of the prefixes. Without any: the whole namespace. */
 export interface WatchFilter {

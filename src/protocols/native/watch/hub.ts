@@ -14,7 +14,7 @@ import { WatchStream, type Delivery, type StreamSource } from "./stream.ts";
 import type { Caller, Core, Subscription } from "../../../serving/contract.ts";
 import type { Following, Selection } from "../../../serving/follow/selection.ts";
 import type { WatchLimits } from "../../../serving/limits.ts";
-import { ResponseCache } from "../../../serving/response-cache.ts";
+import { ResponseCache } from "../../../serving/reads/response-cache.ts";
 
 /** The streams that get the same bytes. */
 interface Audience {

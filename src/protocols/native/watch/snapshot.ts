@@ -8,8 +8,8 @@
 import type { Json } from "../../../api/types.ts";
 import type { Instance } from "../../../state/registry/model.ts";
 import type { RegistryView } from "../../../state/registry/view.ts";
-import { unpooled, type ResponseCache } from "../../../serving/response-cache.ts";
-import { Rights } from "../../../serving/rights.ts";
+import { unpooled, type ResponseCache } from "../../../serving/reads/response-cache.ts";
+import { Rights } from "../../../serving/access/rights.ts";
 import { instanceJson } from "../schema/render.ts";
 import { servicesIn, selectionOf, type WatchFilter } from "./filter.ts";
 import type { WatchFormat } from "./frames.ts";

@@ -7,19 +7,19 @@ import { TLSSocket } from "node:tls";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { clientAddress } from "../../../base/net/client-address.ts";
 import type { ServedRequest } from "../../request.ts";
-import type { Credentials } from "../../identity.ts";
+import type { Credentials } from "../../access/identity.ts";
 import { credentialsOf } from "../http/credentials.ts";
 import type { SharedServer } from "../http/http-server.ts";
 import type { BodyMemory } from "../../overload/body-memory.ts";
 import { policies, type Priority } from "../../policy.ts";
-import { inTurns } from "../../long-work.ts";
+import { inTurns } from "../../overload/long-work.ts";
 import { errorOf, openCall, type IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
 import { isEncoded, MessageReader, onlyMessage, prefixBytes, Responder } from "./framing.ts";
 import { LongResponse, type Method, type Stream } from "./method.ts";
 import type { Message } from "./protobuf.ts";
 import type { GrpcProtocol } from "./protocol.ts";
-import { endsConnection } from "../../sending-away.ts";
+import { endsConnection } from "../../clients/sending-away.ts";
 
 /** The largest message. etcd's own limit is 1.5 MiB for a request, and gRPC adds to it. */
 const messageBytesMax = 2 * 1024 * 1024;

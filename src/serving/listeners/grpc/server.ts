@@ -12,7 +12,7 @@ import { releaseEndedCalls, ignore } from "./ended-calls.ts";
 import { Http2Call, type Http2Connection } from "./http2-call.ts";
 import { jsonRoute } from "./json.ts";
 import type { GrpcProtocol } from "./protocol.ts";
-import { OpenConnections } from "../../sending-away.ts";
+import { OpenConnections } from "../../clients/sending-away.ts";
 
 const options = {
   /** The limit for one connection. Clients with this many open calls wait. */

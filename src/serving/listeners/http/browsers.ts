@@ -16,7 +16,7 @@ import { isIP } from "node:net";
 import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { withoutBrackets } from "../../../base/lib/host-and-port.ts";
-import type { Credentials } from "../../identity.ts";
+import type { Credentials } from "../../access/identity.ts";
 
 /**
  * Throws `forbidden` when a browser sent this request for a page of another site. `allowed`: names of hosts whose pages

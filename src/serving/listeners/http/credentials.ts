@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 import { TLSSocket, type DetailedPeerCertificate } from "node:tls";
 import { tokenIn } from "../../../base/net/authorization.ts";
-import type { Certificate, Credentials } from "../../identity.ts";
+import type { Certificate, Credentials } from "../../access/identity.ts";
 
 /** Reading a certificate is slow, so it is done once for each connection. */
 const certified = new WeakMap<Socket, Credentials>();

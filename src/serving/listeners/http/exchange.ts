@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { IncomingRequest } from "../../request.ts";
-import type { Credentials } from "../../identity.ts";
+import type { Credentials } from "../../access/identity.ts";
 import type { ServerState } from "./server-state.ts";
 
 export interface Exchange extends IncomingRequest {

@@ -3,7 +3,7 @@
 import type { Express, Response } from "express";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller, WriteLimits } from "../../contract.ts";
-import { endsConnection } from "../../sending-away.ts";
+import { endsConnection } from "../../clients/sending-away.ts";
 import type { Exchange } from "./exchange.ts";
 import { commonHeaders, disconnectUnlessTaken, type HttpResponse } from "./response.ts";
 

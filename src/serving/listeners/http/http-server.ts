@@ -23,7 +23,7 @@ import type { Route } from "./endpoint.ts";
 import { Backpressure, defaultBackpressureLimits, type BackpressureLimits } from "./backpressure.ts";
 import { routing } from "./routing.ts";
 import type { ServerState } from "./server-state.ts";
-import { OpenConnections } from "../../sending-away.ts";
+import { OpenConnections } from "../../clients/sending-away.ts";
 
 export interface HttpTimeouts {
   /** For the headers of a request to arrive. */

@@ -4,7 +4,7 @@ import { constants, crc32, deflateRawSync } from "node:zlib";
 import { jsonText, type LongText } from "../../../base/lib/long-text.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
 import type { Caller } from "../../contract.ts";
-import { inTurns } from "../../long-work.ts";
+import { inTurns } from "../../overload/long-work.ts";
 import type { HttpResponse, ResponseHeaders, Body } from "./response.ts";
 
 /** The work ends when this request's client has gone. */

@@ -5,7 +5,7 @@ import { unknownStaleMs } from "../../member.ts";
 import type { Exchange } from "./exchange.ts";
 import { describeProblem, type ReportedError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
-import { endsConnection } from "../../sending-away.ts";
+import { endsConnection } from "../../clients/sending-away.ts";
 
 export type ResponseHeaders = Readonly<Record<string, string>>;
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { selectKeys } from "../../../../src/protocols/common/keys/key-selection.ts";
 import { policies } from "../../../../src/serving/policy.ts";
 import { localCore, aRequest } from "../../../support/local-core.ts";
-import { waitFor } from "../../../../src/serving/wait.ts";
+import { waitFor } from "../../../../src/serving/follow/wait.ts";
 
 test("a request whose client has gone before does not wait", async () => {
   const { core } = localCore();

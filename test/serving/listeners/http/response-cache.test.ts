@@ -6,7 +6,7 @@ import { gunzipSync } from "node:zlib";
 import type { Body } from "../../../../src/serving/listeners/http/response.ts";
 import { encodedOnce, type List } from "../../../../src/serving/listeners/http/encoded-lists.ts";
 import { policies } from "../../../../src/serving/policy.ts";
-import { ResponseCache } from "../../../../src/serving/response-cache.ts";
+import { ResponseCache } from "../../../../src/serving/reads/response-cache.ts";
 import { aToken } from "../../../guarantees/world.ts";
 import { register } from "../../../support/commands.ts";
 import { aRequest, localCore } from "../../../support/local-core.ts";
