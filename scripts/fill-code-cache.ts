@@ -1,5 +1,5 @@
-// Part of the build: restarts a member of the built program, which writes the files of src/cli/code-cache.ts. The package
-// works without them, so a failure is only a warning.
+// Part of the build: restarts a member of the built program, which writes the files of src/cli/startup/code-cache.ts.
+// The package works without them, so a failure is only a warning.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gatewaysWithPort } from "../src/base/config/gateways.ts";
-import { cacheSuffix } from "../src/cli/code-cache.ts";
+import { cacheSuffix } from "../src/cli/startup/code-cache.ts";
 
 const built = join(import.meta.dirname, "../dist/cli");
 const data = mkdtempSync(join(tmpdir(), "rollcall-build-"));

@@ -15,7 +15,7 @@ const markAsCommonJs: Plugin = {
   },
 };
 
-/** src/cli/keep-code.ts reads this file after an upgrade has deleted the parts. */
+/** src/cli/startup/keep-code.ts reads this file after an upgrade has deleted the parts. */
 const packParts: Plugin = {
   name: "pack-parts",
   generateBundle(_options, bundle) {
@@ -52,7 +52,7 @@ export default defineConfig({
         format: "commonjs",
         // The sources are modules, which are always strict.
         strict: true,
-        // src/cli/code-cache.ts compiles the parts as scripts, which have no `import()`.
+        // src/cli/startup/code-cache.ts compiles the parts as scripts, which have no `import()`.
         dynamicImportInCjs: false,
         entryFileNames: "[name].js",
         // src/base/config/package.ts relies on this depth.

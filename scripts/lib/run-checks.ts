@@ -52,7 +52,7 @@ const longFiles = [
   "state/machine/twin",
   // Real processes.
   "cli/process",
-  "cli/run",
+  "cli/supervisor/run",
   "client/package",
   "cluster/storage/kill",
   "cluster/transport/failures",

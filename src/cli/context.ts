@@ -1,14 +1,14 @@
 /** What every command needs: the API, the namespace, and functions that print. */
 
 import type { Command } from "commander";
-import { Api } from "./api.ts";
+import { Api } from "./requests/api.ts";
 import { HttpTransport } from "../client/cluster/transport.ts";
 import { cleanToken, tokenRule } from "../base/lib/access-token.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import type { GlobalOptions } from "./global-options.ts";
-import type { Connection } from "./http.ts";
-import { asJson, asText, print, type Style, type Table } from "./output.ts";
-import { savedSecret } from "./saved-logins.ts";
+import type { Connection } from "./requests/http.ts";
+import { asJson, asText, print, type Style, type Table } from "./output/output.ts";
+import { savedSecret } from "./access/saved-logins.ts";
 
 export interface Context {
   readonly api: Api;

@@ -6,7 +6,7 @@ import { readPem } from "../base/config/text-file.ts";
 import { serverUrls } from "../base/lib/server-urls.ts";
 import { duration } from "./arguments.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
-import { outputFormats, type OutputFormat } from "./output.ts";
+import { outputFormats, type OutputFormat } from "./output/output.ts";
 
 export interface GlobalOptions {
   readonly server: readonly string[];

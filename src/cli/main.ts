@@ -4,7 +4,7 @@
  * far as the sentence about its version.
  */
 
-import type { CodeCache } from "./code-cache.ts";
+import type { CodeCache } from "./startup/code-cache.ts";
 
 /** The same as `engines` in package.json. */
 const oldestNode = [22, 12] as const;
@@ -27,8 +27,8 @@ async function main(): Promise<void> {
   const [command = "", action] = process.argv.slice(2);
   let cache: CodeCache | null = null;
   if (["serve", "dev"].includes(command) || (/^links?$/.test(command) && action === "run"))
-    (await import("./member-process.ts")).useMemberSettings(() => cache?.save());
-  if (command === "agent") (await import("./member-process.ts")).useAgentSettings();
+    (await import("./startup/member-process.ts")).useMemberSettings(() => cache?.save());
+  if (command === "agent") (await import("./startup/member-process.ts")).useAgentSettings();
   // A reload must not end a member that is still loading its code. It will read its certificates and tokens anyway.
   if (["serve", "agent"].includes(command) && !process.stdout.isTTY) process.on("SIGHUP", () => {});
 
@@ -47,8 +47,8 @@ async function main(): Promise<void> {
   if (import.meta.url.endsWith(".js")) {
     // Only Node's own loader reads source maps.
     if (command === "serve" && !process.sourceMapsEnabled)
-      cache = new (await import("./code-cache.ts")).CodeCache();
-    (await import("./keep-code.ts")).keepCode(cache);
+      cache = new (await import("./startup/code-cache.ts")).CodeCache();
+    (await import("./startup/keep-code.ts")).keepCode(cache);
   }
 
   const { run } = await import("./program.ts");

@@ -10,7 +10,7 @@ import { RegistryError } from "../client/errors.ts";
 import { addGlobalOptions, trustCa, type GlobalOptions } from "./global-options.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { commandThatShows, nounNames, preferredArguments, preferredWords, verbs } from "./grammar.ts";
-import { note, print } from "./output.ts";
+import { note, print } from "./output/output.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 
 interface CommandFile {
@@ -445,7 +445,7 @@ export async function run(args: readonly string[]): Promise<number> {
     if (error instanceof StartError) return complain(error.message, exitCodes.failed);
     // From the commands that use the client library.
     if (error instanceof RegistryError) {
-      const { message, exitCode } = (await import("./api.ts")).failureOf(error);
+      const { message, exitCode } = (await import("./requests/api.ts")).failureOf(error);
       return complain(message, exitCode);
     }
     throw error;

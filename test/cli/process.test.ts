@@ -4,7 +4,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { earlyOptimization } from "../../src/cli/member-process.ts";
+import { earlyOptimization } from "../../src/cli/startup/member-process.ts";
 import { watchEvent } from "../../src/api/schemas.ts";
 import { register } from "../support/commands.ts";
 import { needs } from "../support/needs.ts";
@@ -96,7 +96,7 @@ test("V8 knows the option that lets members reach their full speed early", () =>
 });
 
 test("a member cannot run text as code, from its first moment", () => {
-  const settings = JSON.stringify(new URL("../../src/cli/member-process.ts", import.meta.url).href);
+  const settings = JSON.stringify(new URL("../../src/cli/startup/member-process.ts", import.meta.url).href);
   const program = `(await import(${settings})).useMemberSettings();
     for (const run of [eval, Function]) try { run("1"); } catch (error) { console.log(error.name); }`;
   const printed = execFileSync(process.execPath, ["--input-type=module", "--eval", program]);

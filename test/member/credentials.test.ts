@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { makeCertificates } from "../../src/cli/certificates.ts";
+import { makeCertificates } from "../../src/cli/access/certificates.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { Member } from "../../src/member/member.ts";
 import { loggerTo } from "../../src/base/observability/logger.ts";

@@ -64,6 +64,6 @@ test("through a tunnel, doctor tells a healthy pod from one that is down and fro
 
 test("doctor waits for a slow tunnel for as long as --timeout says", async () => {
   const { doctor } = await doctorThroughTunnel((await startPods(1)).member("n1"), 4_200);
-  // cli/api.test.ts has the timeout that runs out, on a fake clock.
+  // cli/requests/api.test.ts has the timeout that runs out, on a fake clock.
   expect((await doctor("--timeout", "30s")).stdout).toContain("Looked at 1 member");
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { gatewayLines, gatewayPortsOf, usualBasePort } from "../../src/cli/local-gateways.ts";
-import { isPortFree } from "../../src/cli/is-port-free.ts";
+import { gatewayLines, gatewayPortsOf, usualBasePort } from "../../src/cli/dev/local-gateways.ts";
+import { isPortFree } from "../../src/cli/dev/is-port-free.ts";
 import { runPage } from "../support/manual-page.ts";
 import { needs } from "../support/needs.ts";
 

@@ -24,7 +24,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { gatewaysWithPort } from "../../src/base/config/gateways.ts";
-import { cacheSuffix } from "../../src/cli/code-cache.ts";
+import { cacheSuffix } from "../../src/cli/startup/code-cache.ts";
 import { releases } from "../release/releases.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
@@ -410,7 +410,9 @@ test("a stack trace of the built program names functions, and with source maps t
   const traceWith = async (...flags: string[]) =>
     (await promisify(execFile)(process.execPath, [...flags, ...args], { cwd: app, env })).stderr;
   expect(await traceWith()).toMatch(/at \S*print .*dist\/cli\/parts\/[\w-]+\.js:\d+/);
-  expect(await traceWith("--enable-source-maps")).toMatch(/node_modules\/rollcall\/src\/cli\/output\.ts:\d+/);
+  expect(await traceWith("--enable-source-maps")).toMatch(
+    /node_modules\/rollcall\/src\/cli\/output\/output\.ts:\d+/,
+  );
 });
 
 test("there are no tests, no unpacked archive and no second Node in it, and the README's links lead to files of the package", () => {

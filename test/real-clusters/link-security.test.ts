@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { makeTokens } from "../../src/cli/certificates.ts";
+import { makeTokens } from "../../src/cli/access/certificates.ts";
 import { Registry } from "../../src/client/registry.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, TestRunner } from "vitest";
-import { makeCertificates } from "../../src/cli/certificates.ts";
+import { makeCertificates } from "../../src/cli/access/certificates.ts";
 import type { TlsCredentials } from "../../src/base/lib/tls-credentials.ts";
 import { needs } from "./needs.ts";
 

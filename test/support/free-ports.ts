@@ -10,7 +10,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isPortFree } from "../../src/cli/is-port-free.ts";
+import { isPortFree } from "../../src/cli/dev/is-port-free.ts";
 
 /** Browsers and `fetch` refuse some ports. The highest of them is 10,080. */
 const lowest = 10_081;

@@ -22,7 +22,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, TestRunner } from "vitest";
-import { gatewayPortsOf, usualBasePort } from "../../src/cli/local-gateways.ts";
+import { gatewayPortsOf, usualBasePort } from "../../src/cli/dev/local-gateways.ts";
 import { freePortRun } from "./free-ports.ts";
 import { needs } from "./needs.ts";
 import { ShellProcess } from "./shell-process.ts";

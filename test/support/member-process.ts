@@ -13,7 +13,7 @@ export const compileCache = fileURLToPath(
   new URL("../../node_modules/.cache/node-compile-cache", import.meta.url),
 );
 
-/** The same options as in src/cli/member-process.ts, so that it does not start twice. */
+/** The same options as in src/cli/startup/member-process.ts, so that it does not start twice. */
 const nodeFlags = [
   "--disable-warning=ExperimentalWarning",
   "--disable-proto=delete",

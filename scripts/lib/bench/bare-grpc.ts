@@ -2,7 +2,7 @@
 // Benchmarks run it in place of a member: node bare-grpc.ts PORT
 
 import { createServer } from "node:http2";
-import { useMemberSettings } from "../../../src/cli/member-process.ts";
+import { useMemberSettings } from "../../../src/cli/startup/member-process.ts";
 import * as etcd from "../../../src/protocols/etcd/messages.ts";
 import { releaseEndedCalls } from "../../../src/serving/listeners/grpc/ended-calls.ts";
 import { Responder, type Encoded } from "../../../src/serving/listeners/grpc/framing.ts";

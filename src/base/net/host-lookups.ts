@@ -113,7 +113,7 @@ function isUnused({ open, below, waiting }: Zone): boolean {
 
 /**
  * libuv gives lookups half of its threads at most, so that the disk keeps the others. Two of that half stay free for
- * the names of the other members, or one if the pool is small. `cli/member-process.ts` sets its size.
+ * the names of the other members, or one if the pool is small. `cli/startup/member-process.ts` sets its size.
  */
 function threadsForClients(): number {
   const poolSize = Number.parseInt(process.env["UV_THREADPOOL_SIZE"] ?? "") || 4;

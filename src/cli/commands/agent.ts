@@ -2,7 +2,7 @@ import { InvalidArgumentError, Option, type Command } from "commander";
 import type { AgentFlags } from "../../agent/setup.ts";
 import { isNetwork, networkRule } from "../../base/net/networks.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { print } from "../output.ts";
+import { print } from "../output/output.ts";
 
 /** The flags have the names that `consul agent` gives them. */
 export function define(command: Command): void {

@@ -5,7 +5,7 @@ import { grantsJson, grantsOf } from "../../base/lib/access-token.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { isNetwork, networkRule } from "../../base/net/networks.ts";
 import { contextOf } from "../context.ts";
-import { addGrantOptions, allowedBy } from "../grant-options.ts";
+import { addGrantOptions, allowedBy } from "../access/grant-options.ts";
 
 type Stored = Json<"anonymousGrants">;
 

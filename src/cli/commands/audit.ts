@@ -5,10 +5,10 @@ import { queryString } from "../../client/cluster/paths.ts";
 import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { authorInWords } from "../../base/lib/person.ts";
-import type { Api } from "../api.ts";
+import type { Api } from "../requests/api.ts";
 import { numberBetween, pointInTime } from "../arguments.ts";
 import { contextOf } from "../context.ts";
-import { note } from "../output.ts";
+import { note } from "../output/output.ts";
 
 interface Options {
   readonly kind?: string;

@@ -9,12 +9,12 @@ import {
   saveBackup,
   type Backup,
 } from "../../cluster/storage/disaster/backup-file.ts";
-import type { Api } from "../api.ts";
+import type { Api } from "../requests/api.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { note } from "../output.ts";
-import { withProgress } from "../progress.ts";
-import { orFailure } from "../storage-failures.ts";
+import { note } from "../output/output.ts";
+import { withProgress } from "../output/progress.ts";
+import { orFailure } from "../recovery/storage-failures.ts";
 
 export function define(command: Command): void {
   command

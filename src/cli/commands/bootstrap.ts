@@ -5,7 +5,7 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { forEnvoy } from "../envoy.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import type { GlobalOptions } from "../global-options.ts";
-import { asJson, print } from "../output.ts";
+import { asJson, print } from "../output/output.ts";
 
 interface Address {
   readonly host: string;

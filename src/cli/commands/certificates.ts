@@ -2,10 +2,10 @@ import { readdirSync } from "node:fs";
 import type { Command } from "commander";
 import { options } from "../../base/config/options.ts";
 import { hostOfUrl } from "../../base/lib/host-and-port.ts";
-import { makeCertificates, makeTokens } from "../certificates.ts";
+import { makeCertificates, makeTokens } from "../access/certificates.ts";
 import type { GlobalOptions } from "../global-options.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { asJson, note, print } from "../output.ts";
+import { asJson, note, print } from "../output/output.ts";
 
 export function define(command: Command): void {
   command

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { addConditionArguments, find, findingJson, type Condition } from "../condition.ts";
+import { addConditionArguments, find, findingJson, type Condition } from "../requests/condition.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 

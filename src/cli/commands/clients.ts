@@ -1,6 +1,6 @@
 import { Option, type Command } from "commander";
 import { protections } from "../../api/diagnosis/clients.ts";
-import { limitOption, printClients } from "../client-table.ts";
+import { limitOption, printClients } from "../output/client-table.ts";
 
 export function define(command: Command): void {
   command

@@ -3,11 +3,11 @@
 import type { Cluster } from "../../api/types.ts";
 import { readName, writeName } from "../../base/lib/written-names.ts";
 import { Argument, type Command, type Option } from "commander";
-import { Api } from "../api.ts";
+import { Api } from "../requests/api.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure } from "../exit-codes.ts";
-import { print } from "../output.ts";
-import { allNamespaces, allServices, instancesOf } from "../registry.ts";
+import { print } from "../output/output.ts";
+import { allNamespaces, allServices, instancesOf } from "../requests/registry.ts";
 
 const shells = ["bash", "zsh", "fish"] as const;
 

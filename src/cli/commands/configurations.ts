@@ -17,12 +17,12 @@ import {
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { duration, numberBetween, wholeNumber } from "../arguments.ts";
-import { limitOption } from "../client-table.ts";
-import { awaitListeners, printListeners } from "../configuration-listeners.ts";
-import { bytesOfFile, fileOption, givenValue, printValue } from "../contents.ts";
+import { limitOption } from "../output/client-table.ts";
+import { awaitListeners, printListeners } from "../stores/configuration-listeners.ts";
+import { bytesOfFile, fileOption, givenValue, printValue } from "../stores/contents.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { note } from "../output.ts";
+import { note } from "../output/output.ts";
 
 interface Options {
   readonly group: string;

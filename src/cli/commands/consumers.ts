@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { servicePath } from "../../client/cluster/paths.ts";
-import { limitOption, printClients } from "../client-table.ts";
+import { limitOption, printClients } from "../output/client-table.ts";
 import { contextOf } from "../context.ts";
-import { serviceName } from "../instance-arguments.ts";
+import { serviceName } from "../instances/instance-arguments.ts";
 
 export function define(command: Command): void {
   command

@@ -4,10 +4,15 @@ import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { instancePath } from "../../client/cluster/paths.ts";
 import { contextOf } from "../context.ts";
-import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
-import { note } from "../output.ts";
-import { existingInstance } from "../registry.ts";
-import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";
+import { addInstanceArguments, namedInstance } from "../instances/instance-arguments.ts";
+import { note } from "../output/output.ts";
+import { existingInstance } from "../requests/registry.ts";
+import {
+  addSelectionOptions,
+  changeSelected,
+  selects,
+  type SelectionOptions,
+} from "../instances/selection.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 
 export function define(command: Command): void {

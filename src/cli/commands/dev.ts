@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { resolve } from "node:path";
 import { numberBetween } from "../arguments.ts";
-import { LocalCluster } from "../local-cluster.ts";
-import { usualBasePort } from "../local-gateways.ts";
+import { LocalCluster } from "../dev/local-cluster.ts";
+import { usualBasePort } from "../dev/local-gateways.ts";
 
 interface Options {
   readonly members: number;

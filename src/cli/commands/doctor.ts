@@ -15,7 +15,7 @@ import { requestsInWords } from "../../api/diagnosis/speed.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { isToleranceUnknown, unconfirmedInWords } from "../../api/diagnosis/weaknesses.ts";
 import type { Command } from "commander";
-import type { Api } from "../api.ts";
+import type { Api } from "../requests/api.ts";
 import { contextOf } from "../context.ts";
 import {
   examine,
@@ -29,7 +29,7 @@ import {
   lookedAtMax,
   ownRights,
   type SplitService,
-} from "../examine.ts";
+} from "../requests/examine.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
 /** Many services can have the same problem. With `-o json` all are listed. */

@@ -11,12 +11,17 @@ import { instancePath, type InstanceName } from "../../client/cluster/paths.ts";
 import { duration } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
-import { note } from "../output.ts";
-import { PollWaiter, serviceTitle } from "../polls.ts";
-import { existingInstance, overrideWins } from "../registry.ts";
-import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";
-import { survey } from "../survey.ts";
+import { addInstanceArguments, namedInstance } from "../instances/instance-arguments.ts";
+import { note } from "../output/output.ts";
+import { PollWaiter, serviceTitle } from "../instances/polls.ts";
+import { existingInstance, overrideWins } from "../requests/registry.ts";
+import {
+  addSelectionOptions,
+  changeSelected,
+  selects,
+  type SelectionOptions,
+} from "../instances/selection.ts";
+import { survey } from "../requests/survey.ts";
 
 /** How long the members have to say how they are, milliseconds. */
 const surveyMs = 500;

@@ -10,10 +10,10 @@ import { writeName } from "../../base/lib/written-names.ts";
 import { collect, collectPair } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { serviceAndId } from "../instance-arguments.ts";
-import type { Column } from "../output.ts";
-import { instancesOf, mustKnowService } from "../registry.ts";
-import { show, watchOption, type WatchOptions } from "../show.ts";
+import { serviceAndId } from "../instances/instance-arguments.ts";
+import type { Column } from "../output/output.ts";
+import { instancesOf, mustKnowService } from "../requests/registry.ts";
+import { show, watchOption, type WatchOptions } from "../output/show.ts";
 
 interface Options extends WatchOptions {
   readonly status?: readonly string[];

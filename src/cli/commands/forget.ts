@@ -4,9 +4,9 @@ import { counted } from "../../base/lib/in-words.ts";
 import { readName, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
-import { changeEach, mustAgree, mustHaveWorked } from "../many.ts";
-import { asText, forPeople, note } from "../output.ts";
-import { allServices, lastInstanceInWords, mustKnowService } from "../registry.ts";
+import { changeEach, mustAgree, mustHaveWorked } from "../instances/many.ts";
+import { asText, forPeople, note } from "../output/output.ts";
+import { allServices, lastInstanceInWords, mustKnowService } from "../requests/registry.ts";
 
 interface Options {
   readonly allEmpty?: true;

@@ -5,13 +5,13 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { namedNamespace, queryString, servicePath } from "../../client/cluster/paths.ts";
-import type { Api } from "../api.ts";
+import type { Api } from "../requests/api.ts";
 import { collect, pointInTime, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
-import { serviceAndId } from "../instance-arguments.ts";
-import { note, type Column } from "../output.ts";
-import { mustKnowService, withinToken } from "../registry.ts";
-import { show, watchOption, type WatchOptions } from "../show.ts";
+import { serviceAndId } from "../instances/instance-arguments.ts";
+import { note, type Column } from "../output/output.ts";
+import { mustKnowService, withinToken } from "../requests/registry.ts";
+import { show, watchOption, type WatchOptions } from "../output/show.ts";
 
 interface Options extends WatchOptions {
   /** Milliseconds since 1970. */

@@ -9,8 +9,8 @@ import { readName, writeInstance, writeName } from "../../base/lib/written-names
 import { servicePath } from "../../client/cluster/paths.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { serviceAndId } from "../instance-arguments.ts";
-import { instancesOf, mustKnowService } from "../registry.ts";
+import { serviceAndId } from "../instances/instance-arguments.ts";
+import { instancesOf, mustKnowService } from "../requests/registry.ts";
 
 const changes = {
   end: "releases the held instances of all teams, also those under mass-expiry protection",

@@ -4,7 +4,7 @@ import { inspectBackup, inspectFolder } from "../../cluster/storage/disaster/ins
 import { wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { orFailure } from "../storage-failures.ts";
+import { orFailure } from "../recovery/storage-failures.ts";
 
 export function define(command: Command): void {
   command

@@ -9,12 +9,18 @@ import type { InstanceName } from "../../client/cluster/paths.ts";
 import { collect, once } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { serviceAndId, serviceName } from "../instance-arguments.ts";
-import { asText, note, type Column } from "../output.ts";
+import { serviceAndId, serviceName } from "../instances/instance-arguments.ts";
+import { asText, note, type Column } from "../output/output.ts";
 import { writeSplit } from "../../base/lib/traffic-split.ts";
-import { existingInstance, instancesOf, knowsService, mustKnowService } from "../registry.ts";
-import { instancesIn, isSelected, warningOnRest, type SelectionOptions, type Target } from "../selection.ts";
-import { show, watchOption, type WatchOptions } from "../show.ts";
+import { existingInstance, instancesOf, knowsService, mustKnowService } from "../requests/registry.ts";
+import {
+  instancesIn,
+  isSelected,
+  warningOnRest,
+  type SelectionOptions,
+  type Target,
+} from "../instances/selection.ts";
+import { show, watchOption, type WatchOptions } from "../output/show.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 

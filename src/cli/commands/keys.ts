@@ -4,13 +4,13 @@ import { queryString } from "../../client/cluster/paths.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { keyPath, keyStoreNames, type KeyStoreName } from "../../api/key-stores.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import type { Api } from "../api.ts";
+import type { Api } from "../requests/api.ts";
 import { wholeNumber } from "../arguments.ts";
-import { fileOption, givenValue, printValue } from "../contents.ts";
+import { fileOption, givenValue, printValue } from "../stores/contents.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { changeEach, mustAgree, mustHaveWorked, type Outcome } from "../many.ts";
-import { note } from "../output.ts";
+import { changeEach, mustAgree, mustHaveWorked, type Outcome } from "../instances/many.ts";
+import { note } from "../output/output.ts";
 
 interface Options {
   readonly file?: string;

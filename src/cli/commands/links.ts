@@ -4,12 +4,12 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { defaultSettings } from "../../links/settings.ts";
 import { collect, duration, numberBetween } from "../arguments.ts";
 import { contextOf } from "../context.ts";
-import { acknowledge, clearAcknowledged } from "../link-acknowledge.ts";
-import type { CredentialOptions, RemoveOptions, RunOptions } from "../link-process.ts";
-import { showLink, showLinks } from "../link-status.ts";
+import { acknowledge, clearAcknowledged } from "../links/link-acknowledge.ts";
+import type { CredentialOptions, RemoveOptions, RunOptions } from "../links/link-process.ts";
+import { showLink, showLinks } from "../links/link-status.ts";
 
 /** Loads the adapters, which `links status` does not need. */
-const processes = () => import("../link-process.ts");
+const processes = () => import("../links/link-process.ts");
 
 export function define(link: Command): void {
   link.helpCommand(false);

@@ -3,15 +3,15 @@ import { toTheSecond } from "../../base/lib/in-words.ts";
 import type { Json } from "../../api/types.ts";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import type { Api } from "../api.ts";
+import type { Api } from "../requests/api.ts";
 import { numberBetween } from "../arguments.ts";
-import { bytesOfFile } from "../contents.ts";
+import { bytesOfFile } from "../stores/contents.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import type { GlobalOptions } from "../global-options.ts";
-import { note } from "../output.ts";
-import { saveSecret } from "../saved-logins.ts";
-import { signIn, type SignInOptions } from "../sign-in.ts";
+import { note } from "../output/output.ts";
+import { saveSecret } from "../access/saved-logins.ts";
+import { signIn, type SignInOptions } from "../access/sign-in.ts";
 
 interface Options extends SignInOptions {
   readonly jwtFile?: string;

@@ -2,10 +2,10 @@ import type { Command } from "commander";
 import { toTheSecond } from "../../base/lib/in-words.ts";
 import type { Json } from "../../api/types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import type { Api } from "../api.ts";
+import type { Api } from "../requests/api.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { allPages } from "../registry.ts";
+import { allPages } from "../requests/registry.ts";
 
 export function define(logins: Command): void {
   logins.helpCommand(false).addHelpText("after", help);

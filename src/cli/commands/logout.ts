@@ -3,7 +3,7 @@ import type { Json } from "../../api/types.ts";
 import { loginEnded, loginPrefix } from "../../base/lib/person.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { savedSecret, saveSecret } from "../saved-logins.ts";
+import { savedSecret, saveSecret } from "../access/saved-logins.ts";
 
 export function define(command: Command): void {
   command.action(async () => {

@@ -6,11 +6,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { TransportError } from "../../client/cluster/transport.ts";
-import { reasonOf } from "../http.ts";
-import { note } from "../output.ts";
-import { memberTable } from "../member-table.ts";
-import { examine } from "../examine.ts";
-import { show, watchOption, type WatchOptions } from "../show.ts";
+import { reasonOf } from "../requests/http.ts";
+import { note } from "../output/output.ts";
+import { memberTable } from "../output/member-table.ts";
+import { examine } from "../requests/examine.ts";
+import { show, watchOption, type WatchOptions } from "../output/show.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 
 interface Urls {

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
-import { allNamespaces } from "../registry.ts";
-import { show, watchOption, type WatchOptions } from "../show.ts";
+import { allNamespaces } from "../requests/registry.ts";
+import { show, watchOption, type WatchOptions } from "../output/show.ts";
 
 export function define(command: Command): void {
   command.addOption(watchOption()).action(async (options: WatchOptions) => {

@@ -5,8 +5,13 @@ import { instancePath, type InstanceName } from "../../client/cluster/paths.ts";
 import { collect, duration, wholeNumber } from "../arguments.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { contextOf, type Context } from "../context.ts";
-import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
-import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";
+import { addInstanceArguments, namedInstance } from "../instances/instance-arguments.ts";
+import {
+  addSelectionOptions,
+  changeSelected,
+  selects,
+  type SelectionOptions,
+} from "../instances/selection.ts";
 
 interface Options extends SelectionOptions {
   readonly status?: string;

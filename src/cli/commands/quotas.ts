@@ -5,7 +5,7 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { size, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { allQuotas } from "../registry.ts";
+import { allQuotas } from "../requests/registry.ts";
 
 interface Limits {
   readonly instances?: number | "none";

@@ -10,9 +10,9 @@ import {
   idOption,
   makeCluster,
   type NewMember,
-} from "../new-cluster.ts";
-import { asText, forPeople, print, type Column } from "../output.ts";
-import { orFailure } from "../storage-failures.ts";
+} from "../recovery/new-cluster.ts";
+import { asText, forPeople, print, type Column } from "../output/output.ts";
+import { orFailure } from "../recovery/storage-failures.ts";
 
 /** The options for the new cluster are needed only once the operator has agreed. */
 type Recovery = { readonly skipEntry?: readonly number[] } & (

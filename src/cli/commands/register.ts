@@ -5,11 +5,11 @@ import { Option, type Command } from "commander";
 import { instancePath, namedNamespace } from "../../client/cluster/paths.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { contextOf, type Context } from "../context.ts";
-import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../declaration.ts";
+import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../instances/declaration.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { readInstances } from "../instance-file.ts";
-import { serviceAndId } from "../instance-arguments.ts";
-import { note } from "../output.ts";
+import { readInstances } from "../instances/instance-file.ts";
+import { serviceAndId } from "../instances/instance-arguments.ts";
+import { note } from "../output/output.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 
 interface Options extends DeclarationOptions {
@@ -47,7 +47,7 @@ export function define(command: Command): void {
         command.error("error: give SERVICE, --host and --port, or --file");
       const { service, id: name = `${host}:${port}` } = serviceAndId(first, second);
       if (options.keep === true) {
-        const { keepRegistered } = await import("../keep-registered.ts");
+        const { keepRegistered } = await import("../instances/keep-registered.ts");
         await keepRegistered(context, { ...declarationOf(options), service, id: name, port });
       } else await register(context, service, name, options);
     });

@@ -7,8 +7,8 @@ import { writeInstance } from "../../base/lib/written-names.ts";
 import { instancePath } from "../../client/cluster/paths.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
-import { existingInstance } from "../registry.ts";
+import { addInstanceArguments, namedInstance } from "../instances/instance-arguments.ts";
+import { existingInstance } from "../requests/registry.ts";
 
 export function define(command: Command): void {
   addInstanceArguments(command)

@@ -9,8 +9,8 @@ import {
   idOption,
   makeCluster,
   type NewMember,
-} from "../new-cluster.ts";
-import { orFailure } from "../storage-failures.ts";
+} from "../recovery/new-cluster.ts";
+import { orFailure } from "../recovery/storage-failures.ts";
 
 export function define(command: Command): void {
   command

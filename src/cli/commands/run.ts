@@ -2,9 +2,9 @@ import { Option, type Command } from "commander";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { duration } from "../arguments.ts";
 import { contextOf } from "../context.ts";
-import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../declaration.ts";
+import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../instances/declaration.ts";
 import { CommandFailure } from "../exit-codes.ts";
-import { openRegistry } from "../keep-registered.ts";
+import { openRegistry } from "../instances/keep-registered.ts";
 import { Supervisor } from "../supervisor/supervisor.ts";
 
 interface Options extends DeclarationOptions {

@@ -6,10 +6,10 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
-import { warningOnOthers } from "../other-namespaces.ts";
-import type { Column } from "../output.ts";
-import { lastInstanceInWords, namespaceNames, servicesIn } from "../registry.ts";
-import { show, watchOption, type WatchOptions } from "../show.ts";
+import { warningOnOthers } from "../instances/other-namespaces.ts";
+import type { Column } from "../output/output.ts";
+import { lastInstanceInWords, namespaceNames, servicesIn } from "../requests/registry.ts";
+import { show, watchOption, type WatchOptions } from "../output/show.ts";
 
 interface Options extends WatchOptions {
   readonly allNamespaces?: true;

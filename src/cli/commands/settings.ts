@@ -4,9 +4,9 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
 import { readName } from "../../base/lib/written-names.ts";
 import { duration, wholeNumber } from "../arguments.ts";
-import { addCheckOptions, checksOf, writeCheck, type CheckOptions } from "../check-options.ts";
+import { addCheckOptions, checksOf, writeCheck, type CheckOptions } from "../instances/check-options.ts";
 import { contextOf } from "../context.ts";
-import { mustKnowService } from "../registry.ts";
+import { mustKnowService } from "../requests/registry.ts";
 
 interface Options extends CheckOptions {
   readonly clearCheck?: true;

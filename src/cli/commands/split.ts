@@ -9,9 +9,9 @@ import type { Command } from "commander";
 import { servicePath } from "../../client/cluster/paths.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { instancesOf, mustKnowService } from "../registry.ts";
-import { examineSplit } from "../examine.ts";
-import { note } from "../output.ts";
+import { instancesOf, mustKnowService } from "../requests/registry.ts";
+import { examineSplit } from "../requests/examine.ts";
+import { note } from "../output/output.ts";
 
 interface Options {
   readonly clear?: true;

@@ -5,10 +5,10 @@ import { worstFirst, type Verdict } from "../../api/diagnosis/verdict.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
 import { contextOf, type Context } from "../context.ts";
-import { examine, examineServices } from "../examine.ts";
+import { examine, examineServices } from "../requests/examine.ts";
 import { CommandFailure } from "../exit-codes.ts";
-import { memberTable } from "../member-table.ts";
-import { show, watchOption, type WatchOptions } from "../show.ts";
+import { memberTable } from "../output/member-table.ts";
+import { show, watchOption, type WatchOptions } from "../output/show.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 
 /** `doctor` has all of them. */

@@ -4,11 +4,11 @@ import { nearestName } from "../../base/lib/nearest-name.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { addGrantOptions, allowedBy, hasGrantOptions } from "../grant-options.ts";
-import { note } from "../output.ts";
-import { changeTokens, newToken, tokensIn } from "../token-file.ts";
+import { addGrantOptions, allowedBy, hasGrantOptions } from "../access/grant-options.ts";
+import { note } from "../output/output.ts";
+import { changeTokens, newToken, tokensIn } from "../access/token-file.ts";
 import { duration } from "../arguments.ts";
-import { addStored, changeStored, listStored, removeStored, rotateStored } from "../stored-tokens.ts";
+import { addStored, changeStored, listStored, removeStored, rotateStored } from "../access/stored-tokens.ts";
 
 interface Options {
   readonly file?: string;

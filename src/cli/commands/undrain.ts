@@ -4,9 +4,14 @@ import type { Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/cluster/paths.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
-import { overrideWins } from "../registry.ts";
-import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";
+import { addInstanceArguments, namedInstance } from "../instances/instance-arguments.ts";
+import { overrideWins } from "../requests/registry.ts";
+import {
+  addSelectionOptions,
+  changeSelected,
+  selects,
+  type SelectionOptions,
+} from "../instances/selection.ts";
 
 export function define(command: Command): void {
   addSelectionOptions(addInstanceArguments(command)).action(

@@ -2,7 +2,13 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
 import { duration } from "../arguments.ts";
-import { addConditionArguments, conditions, find, findingJson, type Condition } from "../condition.ts";
+import {
+  addConditionArguments,
+  conditions,
+  find,
+  findingJson,
+  type Condition,
+} from "../requests/condition.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 

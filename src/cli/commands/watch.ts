@@ -7,8 +7,8 @@ import { readName, writeInstance, writeName } from "../../base/lib/written-names
 import type { Instance, WatchEvent } from "../../client/registry.ts";
 import { collect, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
-import { openRegistry } from "../keep-registered.ts";
-import { asJson, asText, print, type Column } from "../output.ts";
+import { openRegistry } from "../instances/keep-registered.ts";
+import { asJson, asText, print, type Column } from "../output/output.ts";
 
 interface Options {
   readonly prefix?: readonly string[];

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
 import { ownAddress } from "../../client/provider/own-address.ts";
-import { note } from "../output.ts";
+import { note } from "../output/output.ts";
 
 const pollMs = 100;
 /** A machine that has just started may get its address late. */

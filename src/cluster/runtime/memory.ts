@@ -9,7 +9,10 @@ import { cgroupMemoryLimit } from "./cgroup.ts";
 
 const mebibyte = 1024 * 1024;
 
-/** The part of V8's heap limit that is for new objects: three times --max-semi-space-size of cli/member-process.ts. */
+/**
+ * The part of V8's heap limit that is for new objects: three times --max-semi-space-size of
+ * cli/startup/member-process.ts.
+ */
 const youngBytes = 48 * mebibyte;
 
 /** About the heap of a member without any state. */

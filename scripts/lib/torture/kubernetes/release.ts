@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Json } from "../../../../src/api/types.ts";
-import { makeCertificates, makeTokens } from "../../../../src/cli/certificates.ts";
+import { makeCertificates, makeTokens } from "../../../../src/cli/access/certificates.ts";
 import { releases, type ReleaseName } from "../../../../test/release/releases.ts";
 import { waitFor } from "../../../../test/support/wait-for.ts";
 import { execute, type Namespace } from "./namespace.ts";

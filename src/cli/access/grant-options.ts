@@ -1,0 +1,98 @@
+/** The options that say what a new token may do. */
+
+import { InvalidArgumentError, type Command } from "commander";
+import {
+  accessRights,
+  hasNamespaces,
+  parseSelectors,
+  selectorRule,
+  type AccessRight,
+  type AccessToken,
+  type Grant,
+} from "../../base/lib/access-token.ts";
+import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import type { GlobalOptions } from "../global-options.ts";
+
+type Selected = Omit<Grant, "right">;
+
+type GrantOptions = { readonly [Right in AccessRight]?: readonly Selected[] } & {
+  readonly rights?: readonly AccessRight[];
+  readonly onlyNamespace?: string;
+  readonly servicePrefix?: string;
+};
+
+export function addGrantOptions(command: Command): Command {
+  return command
+    .option("--read <resources...>", `what it may read: ${selectorRule}`, selectorsIn)
+    .option("--write <resources...>", "what it may register, change and remove, and read", selectorsIn)
+    .option(
+      "--operate <resources...>",
+      "services that it may override and configure, or the cluster",
+      selectorsIn,
+    )
+    .option("--check <resources...>", "services for which it may declare health checks", selectorsIn)
+    .option("--admin <resources...>", "with cluster: it may manage the stored tokens", selectorsIn)
+    .option("--rights <list>", `some of ${accessRights.join(",")}, on everything`, rightsIn)
+    .option("--only-namespace <name>", "limits it to this namespace; --namespace does the same")
+    .option("--service-prefix <text>", "limits --rights to services whose names begin with this");
+}
+
+export function hasGrantOptions(command: Command): boolean {
+  const options = command.opts<GrantOptions>();
+  return [...accessRights, "rights" as const, "onlyNamespace" as const, "servicePrefix" as const].some(
+    (name) => options[name] !== undefined,
+  );
+}
+
+/** Throws a CommandFailure if the options allow nothing, or contradict each other. */
+export function allowedBy(command: Command): Omit<AccessToken, "name" | "sha256"> {
+  const options = command.opts<GrantOptions>();
+  const { rights = [], servicePrefix = null } = options;
+  const namespace = namespaceOf(command);
+  const grants = accessRights.flatMap((right) =>
+    (options[right] ?? []).map((one) => ({
+      ...one,
+      right,
+      namespace: hasNamespaces(one.on) ? (one.namespace ?? namespace) : null,
+    })),
+  );
+  // A whole namespace includes its configurations.
+  if (namespace !== null && servicePrefix === null)
+    for (const right of rights.filter((one) => one === "read" || one === "write"))
+      grants.push({ right, on: "configurations", namespace, prefix: "" });
+  if (rights.length > 0) return { rights, namespace, servicePrefix, ...(grants.length > 0 && { grants }) };
+  if (servicePrefix !== null)
+    throw usage(`--service-prefix limits --rights. Use --write services:${servicePrefix} instead.`);
+  if (grants.length === 0)
+    throw usage("Say what the token may do, such as --read services --write services:shop-.");
+  return { rights, namespace: null, servicePrefix, grants };
+}
+
+/** ROLLCALL_NAMESPACE does not count: it is set for other commands. */
+function namespaceOf(command: Command): string | null {
+  const { onlyNamespace = null } = command.opts<GrantOptions>();
+  if (command.getOptionValueSourceWithGlobals("namespace") !== "cli") return onlyNamespace;
+  const { namespace } = command.optsWithGlobals<GlobalOptions>();
+  if ((onlyNamespace ?? namespace) !== namespace)
+    throw usage("--namespace and --only-namespace name two namespaces. Give one.");
+  return namespace;
+}
+
+function usage(message: string): CommandFailure {
+  return new CommandFailure(exitCodes.usage, message);
+}
+
+function selectorsIn(text: string, before: readonly Selected[] = []): readonly Selected[] {
+  const selected = parseSelectors(text);
+  if (selected === null) throw new InvalidArgumentError(`It must be ${selectorRule}.`);
+  return [...before, ...selected];
+}
+
+function rightsIn(text: string): readonly AccessRight[] {
+  const given = text.split(",").map((one) => one.trim());
+  const rights = accessRights.filter((right) => given.includes(right));
+  if (rights.length === given.length) return rights;
+  throw new InvalidArgumentError(
+    `It must be a list such as read,write; there are ${accessRights.join(", ")}.`,
+  );
+}

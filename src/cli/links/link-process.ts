@@ -1,0 +1,286 @@
+/** `rollcall links run`, `reverse`, `clean` and `remove`: turns options into a link, and its failures into exit statuses. */
+
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { createSecureContext } from "node:tls";
+import { Registry, RegistryError } from "../../client/registry.ts";
+import { whyNotWorking, type Link } from "../../api/diagnosis/links.ts";
+import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
+import { counted } from "../../base/lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { parseAddress } from "../../links/address.ts";
+import { LinkError, reasonOf } from "../../links/link-error.ts";
+import { LinkProcess } from "../../links/link.ts";
+import { dryRun, removeCopiesOf, removeLink } from "../../links/operations.ts";
+import { readRecord, storeKeysDirection, type LinkRecord } from "../../links/record.ts";
+import { checkSettings, withDefaultNamespace, type LinkSettings } from "../../links/settings.ts";
+import type { LinkContext } from "../../links/context.ts";
+import { LinkMetrics } from "../../links/metrics.ts";
+import { createLogger, silentLogger } from "../../base/observability/logger.ts";
+import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
+import type { Context } from "../context.ts";
+import { readFirstLine, readPem } from "../../base/config/text-file.ts";
+import { cleanToken, tokenRule } from "../../base/lib/access-token.ts";
+import { CommandFailure, exitCodeOf, exitCodes } from "../exit-codes.ts";
+import { ask, existingLink } from "./link-status.ts";
+import { note } from "../output/output.ts";
+
+export interface CredentialOptions {
+  readonly remoteUser?: string;
+  readonly remoteSecretFile?: string;
+  readonly remoteCaFile?: string;
+  readonly remoteCertFile?: string;
+  readonly remoteKeyFile?: string;
+}
+
+export interface RunOptions extends CredentialOptions, Pick<LinkSettings, "direction" | "selector" | "rank"> {
+  readonly isNamespaceGiven: boolean;
+  readonly dryRun?: true;
+  readonly service?: readonly string[];
+  readonly exclude?: readonly string[];
+  readonly gateway?: string;
+  readonly prefix?: readonly string[];
+  readonly keys?: readonly string[];
+  readonly export?: readonly string[];
+  readonly region?: string;
+  readonly failover?: LinkSettings["failover"];
+  readonly hold: number;
+  readonly poll: number;
+  readonly metricsListen?: HostAndPort;
+}
+
+export interface RemoveOptions extends CredentialOptions {
+  readonly hereOnly?: true;
+}
+
+export async function run(context: Context, name: string, url: string, options: RunOptions): Promise<void> {
+  let settings = settingsOf(url, context.namespace, options);
+  try {
+    if (!options.isNamespaceGiven) settings = withDefaultNamespace(settings);
+    checkSettings(name, settings);
+  } catch (error) {
+    throw error instanceof LinkError ? new CommandFailure(exitCodes.usage, error.message) : error;
+  }
+  const credentials = await credentialsOf(options, url);
+  await withLink(context, name, async (link, signal) => {
+    if (options.dryRun) return printSteps(context, await dryRun({ ...link, credentials }, settings, signal));
+    const logger = createLogger({ level: "info", format: "auto", fields: { link: name } });
+    const process = new LinkProcess({ ...link, credentials, logger }, settings);
+    if (options.metricsListen !== undefined) await serveMetrics(options.metricsListen, name, process);
+    try {
+      await process.run(signal);
+    } finally {
+      await logger.written();
+    }
+  });
+}
+
+function settingsOf(url: string, namespace: string, options: RunOptions): LinkSettings {
+  const { direction, selector, rank, region = null, gateway = null, keys = [], failover = {} } = options;
+  const exports = (options.export ?? []).map((text) => {
+    const [, service = text, name = text] = /^(.+)=([^=]*)$/.exec(text) ?? [];
+    return [service, name] as const;
+  });
+  return {
+    url,
+    namespace,
+    direction,
+    services: options.service ?? [],
+    excluded: options.exclude ?? [],
+    gateway,
+    prefixes: options.prefix ?? [],
+    keys,
+    selector,
+    exports: Object.fromEntries(exports),
+    region,
+    failover,
+    rank,
+    holdMs: options.hold,
+    pollMs: options.poll,
+  };
+}
+
+function printSteps({ printTable, isJson }: Context, steps: Awaited<ReturnType<typeof dryRun>>): void {
+  printTable({
+    rows: steps,
+    json: { steps },
+    columns: [
+      { title: "FLOW", of: ({ flow }) => flow },
+      { title: "ACTION", of: ({ action }) => action },
+      { title: "NAME", of: ({ id }) => id, isName: true },
+      { title: "REMARK", of: ({ why }) => why },
+    ],
+  });
+  if (!isJson) note(`Dry run: ${counted(steps.length, "step")}. Nothing was written.`);
+}
+
+export async function reverse(context: Context, name: string, { force = false }): Promise<void> {
+  const link = await existingLink(context.api, name);
+  await withLink(context, name, async ({ registry }, signal) => {
+    const { settings, keysDirection } = await storedRecord(registry, name, signal);
+    if (settings.keys.length === 0)
+      throw new LinkError(`The link ${name} copies no persistent keys: it runs without --keys.`);
+    const doubt = force ? null : await doubtAboutKeys(context, link);
+    if (doubt !== null)
+      throw new CommandFailure(
+        exitCodes.conflict,
+        `The persistent keys of both sides are not known to be equal. ${doubt} See more: ${rollcall} links status ${name}`,
+      );
+    const reversed = keysDirection === "in" ? "out" : "in";
+    await storeKeysDirection(registry, name, reversed, signal);
+    // The link no longer reports these once the copies have become the originals.
+    const notes = [link.report?.notes, link.report?.acknowledged].flatMap((sample) => sample?.items ?? []);
+    for (const { id, why } of notes) note(`warning: ${id}: ${why}.`);
+    const [from, to] = reversed === "out" ? ["this cluster", settings.url] : [settings.url, "this cluster"];
+    context.printDone(`Persistent keys are now copied from ${from} to ${to}.`, {
+      name,
+      keysDirection: reversed,
+    });
+  });
+}
+
+/** Null if the link has just found them equal. */
+async function doubtAboutKeys({ api }: Context, link: Link): Promise<string | null> {
+  // Copying does not matter here: the comparison is newer than the report.
+  if (link.state === "stopped" || link.state === "stale" || link.report?.missingRights?.length)
+    return whyNotWorking(link, Date.now()).join(" ");
+  if (link.report?.missingRights === null) return "The link has not tested its rights yet.";
+  const answer = await ask(api, link, "comparison");
+  if (typeof answer === "string") return answer;
+  if ("failure" in answer) return `They could not be compared: ${answer.failure}.`;
+  return answer.differences === 0 ? null : `They have ${counted(answer.differences, "difference")}.`;
+}
+
+export async function clean(
+  context: Context,
+  name: string,
+  mark: string,
+  options: CredentialOptions,
+): Promise<void> {
+  const credentials = await credentialsOf(options, (await existingLink(context.api, name)).url);
+  await withLink(context, name, async (link, signal) => {
+    const record = await storedRecord(link.registry, name, signal);
+    const copies = await removeCopiesOf({ ...link, credentials }, record, mark, signal);
+    if (copies === 0)
+      throw new CommandFailure(
+        exitCodes.notFound,
+        `${record.settings.url} has no copies of ${mark}. To list the marks: ${rollcall} links status ${name}`,
+      );
+    context.printDone(`${copies} ${copies === 1 ? "copy" : "copies"} of ${mark} removed.`, {
+      name,
+      mark,
+      copies,
+    });
+  });
+}
+
+export async function remove(context: Context, name: string, options: RemoveOptions): Promise<void> {
+  const { url, report, standbys } = await existingLink(context.api, name);
+  if (report !== null || standbys > 0)
+    throw new CommandFailure(
+      exitCodes.conflict,
+      `The link ${name} still runs. Stop all its processes first.`,
+    );
+  const credentials = await credentialsOf(options, url);
+  await withLink(context, name, async (link, signal) => {
+    const record = await storedRecord(link.registry, name, signal);
+    const copies = await removeLink({ ...link, credentials }, record, {
+      isHereOnly: options.hereOnly === true,
+      signal,
+    });
+    context.printDone(`The link ${name} was removed, with ${copies} ${copies === 1 ? "copy" : "copies"}.`, {
+      name,
+      copies,
+    });
+  });
+}
+
+async function storedRecord(registry: Registry, name: string, signal: AbortSignal): Promise<LinkRecord> {
+  const record = await readRecord(registry, name, signal);
+  if (record === null) throw new CommandFailure(exitCodes.notFound, `There is no link ${name}.`);
+  return record;
+}
+
+async function withLink(
+  { connection: { servers, token, timeoutMs } }: Context,
+  name: string,
+  work: (link: Omit<LinkContext, "credentials">, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const stop = new AbortController();
+  const ignoreSignals = onStopSignals(() => {
+    ignoreSignals();
+    stop.abort(new CommandFailure(130, ""));
+  });
+  const registry = new Registry({
+    servers,
+    token: token ?? undefined,
+    timeoutMs,
+    clientName: `link ${name}`,
+    deregisterOnExit: false,
+  });
+  try {
+    await work({ name, registry, token, logger: silentLogger }, stop.signal);
+  } catch (error) {
+    if (error instanceof LinkError) throw new CommandFailure(exitCodes.failed, error.message);
+    if (!(error instanceof RegistryError)) throw error;
+    throw new CommandFailure(
+      error.status === null ? exitCodes.unavailable : exitCodeOf(error.status, error.outcome),
+      error.message,
+    );
+  } finally {
+    await registry.close();
+    ignoreSignals();
+  }
+}
+
+/** The secret is read again for each request, because Kubernetes rotates its tokens. */
+async function credentialsOf(options: CredentialOptions, url: string): Promise<LinkContext["credentials"]> {
+  const {
+    remoteUser: user = "",
+    remoteSecretFile: file,
+    remoteCaFile,
+    remoteCertFile,
+    remoteKeyFile,
+  } = options;
+  const secret = async (): Promise<string | null> =>
+    (file === undefined ? process.env["ROLLCALL_REMOTE_SECRET"]?.trim() : readFirstLine(file, file)) || null;
+  try {
+    const { kind, isTls } = parseAddress(url);
+    const [ca, cert, key] = [remoteCaFile, remoteCertFile, remoteKeyFile].map(
+      (one) => one && Buffer.from(readPem(one, one)),
+    );
+    if (!isTls && (ca ?? cert ?? key) !== undefined)
+      throw new Error(`certificates need a URL that begins with ${kind}+tls://`);
+    if ((cert === undefined) !== (key === undefined))
+      throw new Error("--remote-cert-file and --remote-key-file go together");
+    const needsUser = ["eureka", "nacos", "etcd", "zookeeper"].includes(kind);
+    const given = await secret();
+    if (given !== null && needsUser && user === "")
+      throw new Error(`a password for ${kind} needs --remote-user`);
+    if (given !== null && !needsUser && cleanToken(given) === null)
+      throw new Error(`in ${file ?? "ROLLCALL_REMOTE_SECRET"}, ${tokenRule}`);
+    const tls = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
+    createSecureContext(tls);
+    return { user, secret, tls };
+  } catch (error) {
+    throw new CommandFailure(
+      exitCodes.usage,
+      `The credentials for the other registry cannot be used: ${reasonOf(error)}`,
+    );
+  }
+}
+
+async function serveMetrics(address: HostAndPort, name: string, link: LinkProcess): Promise<void> {
+  const metrics = new LinkMetrics(name);
+  const server = createServer((request, response) => {
+    if (request.url?.split("?", 1)[0] !== "/metrics") return void response.writeHead(404).end();
+    metrics.render(link.sample()).then(
+      (text) => response.writeHead(200, { "content-type": metrics.contentType }).end(text),
+      () => response.writeHead(500).end(),
+    );
+  });
+  server.maxConnections = 100;
+  await once(server.listen(address).unref(), "listening").catch((error: unknown) => {
+    throw new LinkError(`--metrics-listen ${hostAndPort(address)} cannot be used: ${reasonOf(error)}`);
+  });
+}

@@ -1,0 +1,98 @@
+/**
+ * Asks every member at once how it is and what it knows about the others. A member that hangs does not delay
+ * the result.
+ */
+
+import type { Cluster } from "../../api/types.ts";
+import { problemsOf, type Survey, type View } from "../../api/diagnosis/cluster.ts";
+import { strangerIn } from "../../client/errors.ts";
+import { TransportError, type MemberResponse } from "../../client/cluster/transport.ts";
+import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";
+import { detailInFlags } from "./refusals.ts";
+
+type Headers = Readonly<Record<string, string>>;
+
+/** Each member gets `waitMs`. Also asks members that only other members have named. */
+export async function survey(connection: Connection, waitMs: number, headers: Headers = {}): Promise<Survey> {
+  const views = new Map<string, Promise<View>>();
+  const look = async (url: string): Promise<void> => {
+    if (views.has(url)) return;
+    const view = viewFrom(connection, url, waitMs, headers);
+    views.set(url, view);
+    const { cluster } = await view;
+    await Promise.all(cluster?.members.map(({ clientUrl }) => look(clientUrl)) ?? []);
+  };
+  await Promise.all(connection.servers.map(look));
+  const seen = await Promise.all(views.values());
+  return { views: seen, cluster: bestPicture(seen) };
+}
+
+async function viewFrom(
+  connection: Connection,
+  url: string,
+  timeoutMs: number,
+  headers: Headers,
+): Promise<View> {
+  const exchange = { server: url, method: "GET", path: "/v1/cluster", headers, timeoutMs } as const;
+  const askedAtMs = Date.now();
+  try {
+    const response = await connection.transport.request(exchange);
+    const { status } = response;
+    const body = objectIn(response.body);
+    if (status === 200 && Array.isArray(body.members)) {
+      const view = { url, cluster: body as Cluster, staleMs: staleMsOf(response) };
+      const clockMs = clockIn(response, (askedAtMs + Date.now()) / 2);
+      return Number.isNaN(clockMs) ? view : { ...view, clockMs };
+    }
+    const why = typeof body.detail === "string" ? detailInFlags(body.detail) : strangerIn(response);
+    return { url, cluster: null, why, kind: "refused", status };
+  } catch (error) {
+    if (!(error instanceof TransportError)) throw error;
+    return { url, cluster: null, why: reasonOf(error), kind: kindOf(error) };
+  }
+}
+
+function objectIn(text: string): Partial<Cluster> & { readonly detail?: string } {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === "object" && value !== null ? value : {};
+  } catch {
+    return {};
+  }
+}
+
+/** How far the clock there is ahead, milliseconds. The header has whole seconds, so half of one is added. */
+function clockIn({ headers: { date = "" } }: MemberResponse, nowMs: number): number {
+  return Date.parse(date) + 500 - nowMs;
+}
+
+/**
+ * The response that knows a leader, with the newest term, and best from that leader itself. Of two clusters, it is that of
+ * the larger one. During an upgrade, a follower of the new release knows more than a leader of the old one.
+ */
+function bestPicture(views: readonly View[]): Cluster | null {
+  const pictures = views.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]));
+  const rank = ({ clusterId, leader, member, term, weaknesses }: Cluster): readonly number[] => [
+    pictures.filter((one) => one.clusterId === clusterId).length,
+    leader === null ? 0 : 1,
+    term,
+    weaknesses === undefined ? 0 : 1,
+    leader === member ? 1 : 0,
+  ];
+  const [best = null] = pictures.toSorted((left, right) => compare(rank(right), rank(left)));
+  return best;
+}
+
+function compare(left: readonly number[], right: readonly number[]): number {
+  return left.map((value, index) => value - (right[index] ?? 0)).find((difference) => difference !== 0) ?? 0;
+}
+
+/** Says why a command has no response yet. Each member gets `waitMs`. */
+export async function whyNoResponse(connection: Connection, waitMs: number): Promise<string> {
+  const seen = await survey(connection, waitMs);
+  // A member that wants a token has responded, and the waiting command may need none: `login` has no token yet.
+  const wantsToken = seen.views.some((view) => view.cluster === null && view.status === 401);
+  const problems = wantsToken ? [] : problemsOf(seen);
+  const why = problems.map(({ problem }) => problem).join("\n");
+  return `No answer yet; waiting up to ${connection.timeoutMs / 1_000} s (--timeout).${why === "" ? "" : `\n${why}`}`;
+}

@@ -1,0 +1,48 @@
+// How `drain` waits for consumers that poll.
+
+import { expect, test } from "vitest";
+import { defaultConfig } from "../../../src/base/config/options.ts";
+import { gatewayRoutes } from "../../../src/member/gateways.ts";
+import { rollcall } from "../commands.ts";
+import { servedMember } from "../served-member.ts";
+
+/** web/a1, which a Eureka client has fetched. */
+async function polled(userAgent = "Java-EurekaClient/v2.0.3") {
+  const { url, member } = await servedMember({ gateways: await gatewayRoutes(defaultConfig()) });
+  await rollcall("register", "web", "a1", "--host", "10.0.0.1", "--port", "80", "--ttl", "10m", "-s", url);
+  const poll = async (path: string): Promise<string> =>
+    (await fetch(`${url}/eureka/${path}`, { headers: { "user-agent": userAgent } })).text();
+  await poll("apps");
+  return { url, member, poll };
+}
+
+test("it shows whom it waits for, and ends when that consumer has fetched the changes", async () => {
+  const { url, member, poll } = await polled();
+  const clients = member.clients.bind(member);
+  let asked = 0;
+  member.clients = async (query) => {
+    asked += 1;
+    if (asked === 3) await poll("apps/delta");
+    return clients(query);
+  };
+  const { status, printed, noted } = await rollcall("drain", "web/a1", "-s", url);
+  expect(noted).toMatch(/^Waiting up to \d+.* for 1 consumer to poll web again: eureka at 127\.0\.0\.1/);
+  expect([status, printed]).toEqual([0, "web/a1 is draining, and all consumers know (revision 2).\n"]);
+});
+
+test.each([[["web/a1"]], [["--host", "10.0.0.1", "--yes"]]])(
+  "drain %j fails at its deadline, and names the consumer that has not read",
+  async (which) => {
+    const { url } = await polled();
+    const { status, noted } = await rollcall("drain", ...which, "--wait", "200ms", "-s", url);
+    expect(status).toBe(1);
+    expect(noted).toContain("1 consumer has not read web again: eureka at 127.0.0.1 (last read");
+  },
+);
+
+test("it does not wait for a single curl, and does not say that all know", async () => {
+  const { url } = await polled("curl/8.5.0");
+  const { status, printed, noted } = await rollcall("drain", "web/a1", "-s", url);
+  expect([status, printed]).toEqual([0, "web/a1 is draining (revision 2).\n"]);
+  expect(noted).toContain("1 consumer has not read web again, and does not seem to poll: eureka at");
+});
