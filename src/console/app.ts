@@ -3,8 +3,8 @@
 import type { AccessRight, ResourceKind } from "../base/lib/access-token.ts";
 import { Live } from "./live.ts";
 import { isOfCluster, readRoute, writeRoute, type Route } from "./route.ts";
-import { endLogin, forgetSecret, loginSecret } from "./sign-in.ts";
-import { mayDiscard } from "./unsaved.ts";
+import { endLogin, forgetSecret, loginSecret } from "./access/sign-in.ts";
+import { mayDiscard } from "./editor/unsaved.ts";
 
 /** Changes of the registry are drawn at most this often, milliseconds. What the user does is drawn at once. */
 const drawEveryMs = 250;

@@ -6,7 +6,7 @@ import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import { authorInWords } from "../../base/lib/person.ts";
 import type { App } from "../app.ts";
-import { Pager, usePages } from "../pager.tsx";
+import { Pager, usePages } from "../components/pager.tsx";
 import { useList } from "../use-response.ts";
 import { Search } from "./search.tsx";
 

@@ -2,19 +2,19 @@
 
 import { useState } from "preact/hooks";
 import type { Cluster, ClusterMember, Election, Json } from "../../api/types.ts";
-import { ActionDialog } from "../action-dialog.tsx";
-import { transferTo } from "../actions.ts";
+import { ActionDialog } from "../actions/action-dialog.tsx";
+import { transferTo } from "../actions/actions.ts";
 import type { App } from "../app.ts";
-import { forBanner, lastHeardInWords, problemsOfCluster } from "../cluster-state.ts";
+import { forBanner, lastHeardInWords, problemsOfCluster } from "../cluster/cluster-state.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { headline } from "../../api/diagnosis/cluster.ts";
 import { ifStopped } from "../../api/diagnosis/weaknesses.ts";
 import { requestsInWords } from "../../api/diagnosis/speed.ts";
 import type { Verdict } from "../../api/diagnosis/verdict.ts";
-import { Graph } from "../graph.tsx";
-import { Mark, type Sign } from "../marks.tsx";
-import { OpenAccess } from "../open-access.tsx";
-import { Problems } from "../problems.tsx";
+import { Graph } from "../components/graph.tsx";
+import { Mark, type Sign } from "../components/marks.tsx";
+import { OpenAccess } from "../access/open-access.tsx";
+import { Problems } from "../cluster/problems.tsx";
 import { useResponse } from "../use-response.ts";
 
 export function ClusterPage({ app }: { readonly app: App }) {

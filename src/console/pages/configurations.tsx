@@ -5,8 +5,12 @@ import type { ConfigurationList, ListedConfiguration } from "../../api/configura
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { send } from "../api.ts";
 import type { App } from "../app.ts";
-import { ConfigurationDialog, ImportDialog, NewConfigurationDialog } from "../configuration-dialog.tsx";
-import { Status, useRequests } from "../form-dialog.tsx";
+import {
+  ConfigurationDialog,
+  ImportDialog,
+  NewConfigurationDialog,
+} from "../stores/configuration-dialog.tsx";
+import { Status, useRequests } from "../components/form-dialog.tsx";
 import { writeRoute } from "../route.ts";
 import { useList } from "../use-response.ts";
 import { NamespaceChoice } from "./namespace-choice.tsx";

@@ -5,8 +5,8 @@ import { instancePath } from "../../client/cluster/paths.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { memberUrl, token } from "../api.ts";
-import { Code } from "../code.tsx";
-import { Mark } from "../marks.tsx";
+import { Code } from "../components/code.tsx";
+import { Mark } from "../components/marks.tsx";
 
 export function FirstSteps({ namespace }: { readonly namespace: string }) {
   const [way, setWay] = useState<keyof typeof ways>("curl");

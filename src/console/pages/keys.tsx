@@ -7,8 +7,8 @@ import { keyStoreNames, keyStoreTitles, type KeyStoreName } from "../../api/key-
 import { queryString } from "../../client/cluster/paths.ts";
 import { ask } from "../api.ts";
 import type { App } from "../app.ts";
-import { KeyDialog, NewKeyDialog } from "../key-dialog.tsx";
-import { Pager, usePages } from "../pager.tsx";
+import { KeyDialog, NewKeyDialog } from "../stores/key-dialog.tsx";
+import { Pager, usePages } from "../components/pager.tsx";
 import { writeRoute } from "../route.ts";
 import { useList } from "../use-response.ts";
 import { Search } from "./search.tsx";

@@ -4,7 +4,7 @@ import type { Json } from "../../api/types.ts";
 import { linkOf, obstaclesOf, type Link, type Sample } from "../../api/diagnosis/links.ts";
 import { linksNamespace } from "../../base/lib/link-marks.ts";
 import type { App } from "../app.ts";
-import { Mark } from "../marks.tsx";
+import { Mark } from "../components/marks.tsx";
 import { writeRoute } from "../route.ts";
 import { useResponse } from "../use-response.ts";
 

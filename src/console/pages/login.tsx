@@ -4,8 +4,8 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
 import { token } from "../api.ts";
 import type { App } from "../app.ts";
-import { Status, useRequests } from "../form-dialog.tsx";
-import { beginSignIn } from "../sign-in.ts";
+import { Status, useRequests } from "../components/form-dialog.tsx";
+import { beginSignIn } from "../access/sign-in.ts";
 import { useAsked } from "../use-response.ts";
 
 const askEveryMs = 5_000;

@@ -6,8 +6,8 @@ import type { Person } from "../../base/lib/person.ts";
 import { queryString } from "../../client/cluster/paths.ts";
 import { ask } from "../api.ts";
 import type { App } from "../app.ts";
-import { Status, useRequests } from "../form-dialog.tsx";
-import { Pager, usePages } from "../pager.tsx";
+import { Status, useRequests } from "../components/form-dialog.tsx";
+import { Pager, usePages } from "../components/pager.tsx";
 import { useList, useResponse } from "../use-response.ts";
 import { Search } from "./search.tsx";
 

@@ -2,16 +2,16 @@
 
 import { agentInWords } from "../../api/diagnosis/agents.ts";
 import { counted } from "../../base/lib/in-words.ts";
-import { signOfAgent, useAgents } from "../agents.ts";
+import { signOfAgent, useAgents } from "../machines/agents.ts";
 import type { App } from "../app.ts";
-import { machinesIn } from "../machines.ts";
-import { stateOfGroup, type Sign } from "../marks.tsx";
+import { machinesIn } from "../machines/machines.ts";
+import { stateOfGroup, type Sign } from "../components/marks.tsx";
 import { compareNames } from "../order.ts";
 import { count } from "../registry.ts";
 import { writeRoute } from "../route.ts";
-import { findsInstance, findsName, parseQuery } from "../search.ts";
-import { SummaryRow } from "../summary-row.tsx";
-import { VirtualList } from "../virtual-list.tsx";
+import { findsInstance, findsName, parseQuery } from "../services/search.ts";
+import { SummaryRow } from "../components/summary-row.tsx";
+import { VirtualList } from "../components/virtual-list.tsx";
 import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
 

@@ -2,7 +2,7 @@ import { options, render, type ComponentChildren } from "preact";
 import { printable } from "../../base/lib/printable.ts";
 import { App } from "../app.ts";
 import { Shell } from "./shell.tsx";
-import { finishSignIn, isBackFromIssuer } from "../sign-in.ts";
+import { finishSignIn, isBackFromIssuer } from "../access/sign-in.ts";
 
 // Any text may come from a client, and a character such as U+202E would reverse the rest of its row.
 options.vnode = ({ type, props }) => {

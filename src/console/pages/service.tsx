@@ -7,18 +7,18 @@ import { useState } from "preact/hooks";
 import type { Json, HistoryEventJson, InstanceJson } from "../../api/types.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { servicePath } from "../../client/cluster/paths.ts";
-import { ActionDialog } from "../action-dialog.tsx";
-import { isReleasable, release } from "../actions.ts";
+import { ActionDialog } from "../actions/action-dialog.tsx";
+import { isReleasable, release } from "../actions/actions.ts";
 import type { App } from "../app.ts";
-import { Consumers } from "../consumers.tsx";
-import { ageOf, EventRow, wordOf } from "../events.tsx";
-import { InstanceList } from "../instance-list.tsx";
-import { Mark, stateOfService } from "../marks.tsx";
-import { Problems } from "../problems.tsx";
+import { Consumers } from "../services/consumers.tsx";
+import { ageOf, EventRow, wordOf } from "../services/events.tsx";
+import { InstanceList } from "../services/instance-list.tsx";
+import { Mark, stateOfService } from "../components/marks.tsx";
+import { Problems } from "../cluster/problems.tsx";
 import { writeRoute } from "../route.ts";
-import { findsId, findsInstance, parseQuery } from "../search.ts";
+import { findsId, findsInstance, parseQuery } from "../services/search.ts";
 import { useAsked } from "../use-response.ts";
-import { Versions } from "../versions.tsx";
+import { Versions } from "../services/versions.tsx";
 import { Search } from "./search.tsx";
 
 /** By their part of the address. */

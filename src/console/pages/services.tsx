@@ -5,19 +5,19 @@ import { holdsIn } from "../../api/diagnosis/holds.ts";
 import { failingOf, healths, titleOf } from "../../api/diagnosis/service.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
-import { Mark, stateOfService } from "../marks.tsx";
+import { Mark, stateOfService } from "../components/marks.tsx";
 import {
   NamespacesWithProblems,
   useOtherNamespaces,
   useServicesIn,
   type OtherNamespaces,
-} from "../namespaces.tsx";
+} from "../services/namespaces.tsx";
 import { compareNames } from "../order.ts";
 import type { Departure, WatchedRegistry, Service } from "../registry.ts";
 import { writeRoute } from "../route.ts";
-import { findsId, findsService, parseQuery, withoutName, type Query } from "../search.ts";
-import { SummaryRow } from "../summary-row.tsx";
-import { VirtualList } from "../virtual-list.tsx";
+import { findsId, findsService, parseQuery, withoutName, type Query } from "../services/search.ts";
+import { SummaryRow } from "../components/summary-row.tsx";
+import { VirtualList } from "../components/virtual-list.tsx";
 import { Search } from "./search.tsx";
 import { FirstSteps } from "./first-steps.tsx";
 import { NamespaceChoice } from "./namespace-choice.tsx";

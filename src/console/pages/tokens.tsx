@@ -6,7 +6,7 @@ import { manualAddress } from "../../base/lib/manual.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { writeRoute } from "../route.ts";
-import { expiryInWords, grantLines, NewTokenDialog, TokenDialog } from "../token-dialog.tsx";
+import { expiryInWords, grantLines, NewTokenDialog, TokenDialog } from "../access/token-dialog.tsx";
 import { useList } from "../use-response.ts";
 import { Search } from "./search.tsx";
 

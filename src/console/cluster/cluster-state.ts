@@ -1,0 +1,79 @@
+/** The state of the cluster as the page knows it: the response of its member, and whether the member still responds. */
+
+import type { Cluster, ClusterMember, Election } from "../../api/types.ts";
+import { memberLost, problemsSeenByOne } from "../../api/diagnosis/cluster.ts";
+import { worstFirst, type Verdict } from "../../api/diagnosis/verdict.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+
+/** Shorter problems are not shown, milliseconds. */
+const patienceMs = 1_500;
+
+/** The data from `live.ts`. */
+interface Known {
+  readonly cluster: Cluster | null;
+  readonly staleMs: number;
+  /** Null while the member responds. */
+  readonly failure: RequestFailure | null;
+  /** When something came from the member, by this browser's clock. */
+  readonly heardMs: number;
+}
+
+interface RequestFailure {
+  readonly sinceMs: number;
+  readonly error: { readonly status: number; readonly message: string };
+}
+
+/** The same problems as `rollcall doctor` has, as far as one member knows them: this page may not ask the others. */
+export function problemsOfCluster({ cluster, staleMs, failure, heardMs }: Known): readonly Verdict[] {
+  // A refusal (4xx) says nothing about the cluster.
+  if (
+    failure !== null &&
+    isPersistent(failure) &&
+    (failure.error.status === 0 || failure.error.status >= 500)
+  ) {
+    const { status, message } = failure.error;
+    const why = status === 0 ? "does not answer." : `is not ready. ${message}`;
+    return [memberLost(cluster?.member ?? "This member", why, new Date(heardMs).toLocaleTimeString())];
+  }
+  return cluster === null ? [] : problemsSeenByOne(cluster, staleMs);
+}
+
+export function isPersistent({ sinceMs }: RequestFailure): boolean {
+  return Date.now() - sinceMs > patienceMs;
+}
+
+/**
+ * The problems that every page shows: the critical ones, and a hold that concerns this namespace. Only the first of each
+ * code, so that five full disks do not fill the screen. The Cluster page lists the rest.
+ */
+export function forBanner(problems: readonly Verdict[], namespace: string): readonly Verdict[] {
+  const isHold = (one: Verdict): boolean =>
+    one.code === "expiry_held" && (one.namespace ?? namespace) === namespace;
+  return worstFirst(problems)
+    .filter((one) => one.severity === "critical" || isHold(one))
+    .filter(({ code }, index, all) => all.findIndex((one) => one.code === code) === index);
+}
+
+export function isOutage({ code }: Verdict): boolean {
+  return code === "no_answer" || code === "no_leader";
+}
+
+/**
+ * A leader reports only the contacts of its own term, so it has none for a dead leader before it. `heardAtMs`: the last
+ * contact that this page has seen reported. Without one, the election gives a bound.
+ */
+export function lastHeardInWords(
+  { lastContactMs, reachable }: ClusterMember,
+  { term, leader, members }: Cluster,
+  heardAtMs: number | undefined,
+  elections: readonly Election[],
+): string | null {
+  const ago = (atMs: number): string => `${timeInWords(Math.max(0, Date.now() - atMs))} ago`;
+  if (lastContactMs !== null) return lastContactMs < 1_000 ? "now" : `${timeInWords(lastContactMs)} ago`;
+  if (heardAtMs !== undefined) return ago(heardAtMs);
+  const election = elections.find((one) => one.term === term);
+  const hasLeaderReported = members.some(({ id, lastContactMs: ms }) => id === leader && ms !== null);
+  return !reachable && hasLeaderReported && election !== undefined
+    ? `over ${ago(Date.parse(election.at))}`
+    : null;
+}
