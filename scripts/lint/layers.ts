@@ -49,7 +49,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   // Links use these translations too.
   "protocols/consul/copies.ts": { imports: ["protocols", "serving", "state", "base/lib"], outside: ["zod"] },
   "protocols/eureka/copies.ts": { imports: ["protocols", "state"], outside: "nothing" },
-  "protocols/nacos/instances.ts": {
+  "protocols/nacos/naming/instances.ts": {
     imports: ["protocols", "serving", "state", "base/lib"],
     outside: ["zod"],
   },
@@ -152,7 +152,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   links: {
     imports: [
       "client",
-      "protocols/nacos/instances.ts",
+      "protocols/nacos/naming/instances.ts",
       "protocols/nacos/names.ts",
       "protocols/consul/copies.ts",
       "protocols/eureka/copies.ts",

@@ -1,8 +1,8 @@
 // Who has which version of a configuration.
 
 import { expect, test } from "vitest";
-import { grpcPortOffset } from "../../src/protocols/nacos/server.ts";
-import { md5Of } from "../../src/protocols/nacos/stored-configuration.ts";
+import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
+import { md5Of } from "../../src/protocols/nacos/configurations/stored-configuration.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import { NacosClient } from "../support/nacos-client.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { ClientList } from "../../src/api/types.ts";
 import { Registry } from "../../src/client/registry.ts";
-import { grpcPortOffset } from "../../src/protocols/nacos/server.ts";
+import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { rollcall } from "../support/command.ts";

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
-import { grpcPortOffset } from "../../src/protocols/nacos/server.ts";
+import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import type { MemberProcess } from "../support/member-process.ts";

@@ -90,7 +90,7 @@ export const showNoSample: readonly string[] = [
   "native /v1/services/{service}/leases",
   "native /v1/services/{service}/settings",
   "nacos POST /nacos/v1/cs/configs/listener",
-  // The sample has no listeners. protocols/nacos/listeners.test.ts checks who may see them.
+  // The sample has no listeners. protocols/nacos/listeners/listeners.test.ts checks who may see them.
   "native /v1/configurations/{group}/{dataId}/listeners",
   "nacos /nacos/v1/cs/configs/listener",
   "nacos /nacos/v3/admin/cs/config/listener",

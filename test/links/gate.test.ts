@@ -13,7 +13,7 @@ import type { ConsulRule } from "../../src/links/rights.ts";
 import { defaultSettings, type LinkSettings } from "../../src/links/settings.ts";
 import { survey } from "../../src/links/survey.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
-import { nacosRoutes } from "../../src/protocols/nacos/routes.ts";
+import { nacosRoutes } from "../../src/protocols/nacos/http/routes.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serve } from "../protocols/native/harness.ts";

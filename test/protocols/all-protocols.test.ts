@@ -7,7 +7,7 @@ import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
-import { nacosServer } from "../../src/protocols/nacos/server.ts";
+import { nacosServer } from "../../src/protocols/nacos/grpc/server.ts";
 import { xdsServer } from "../../src/protocols/xds/server.ts";
 import { serve } from "./native/harness.ts";
 import { EtcdClient } from "../support/etcd-client.ts";

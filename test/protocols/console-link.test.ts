@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
-import { nacosRoutes } from "../../src/protocols/nacos/routes.ts";
+import { nacosRoutes } from "../../src/protocols/nacos/http/routes.ts";
 import { unknownStaleMs } from "../../src/serving/member.ts";
 import { serveNothing } from "./native/harness.ts";
 import { LocalMember } from "../support/local-member.ts";

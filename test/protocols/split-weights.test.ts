@@ -10,7 +10,7 @@ import { splitOf } from "../../src/protocols/common/split-weights.ts";
 import { fromConsul } from "../../src/protocols/consul/copies.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { openDnsPort } from "../../src/protocols/dns/server.ts";
-import type { Host } from "../../src/protocols/nacos/instances.ts";
+import type { Host } from "../../src/protocols/nacos/naming/instances.ts";
 import { commandVersion, versionBefore } from "../../src/state/common/versions.ts";
 import type { MachineView } from "../../src/state/machine/view.ts";
 import { linkContext, startLink } from "../links/in-process.ts";

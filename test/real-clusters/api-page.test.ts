@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { platform } from "../../src/base/config/platform.ts";
-import { grpcPortOffset } from "../../src/protocols/nacos/server.ts";
+import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import { TestIssuer } from "../support/issuer.ts";

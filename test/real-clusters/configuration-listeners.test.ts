@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { grpcPortOffset } from "../../src/protocols/nacos/server.ts";
-import { md5Of } from "../../src/protocols/nacos/stored-configuration.ts";
+import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
+import { md5Of } from "../../src/protocols/nacos/configurations/stored-configuration.ts";
 import { rollcall } from "../cli/commands.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { freePortRun } from "../support/free-ports.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { grpcPortOffset } from "../../src/protocols/nacos/server.ts";
+import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import { waitFor } from "../support/wait-for.ts";

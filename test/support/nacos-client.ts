@@ -4,7 +4,7 @@ import { connect, type ClientHttp2Session, type ClientHttp2Stream } from "node:h
 import { onTestFinished } from "vitest";
 import { MessageReader } from "../../src/serving/listeners/grpc/framing.ts";
 import { withPrefix } from "./grpc-frame.ts";
-import { fieldsOf, payload, typeOf } from "../../src/protocols/nacos/payload.ts";
+import { fieldsOf, payload, typeOf } from "../../src/protocols/nacos/grpc/payload.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely
 export type Fields = any;

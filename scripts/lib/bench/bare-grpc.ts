@@ -6,7 +6,7 @@ import { useMemberSettings } from "../../../src/cli/startup/member-process.ts";
 import * as etcd from "../../../src/protocols/etcd/messages.ts";
 import { releaseEndedCalls } from "../../../src/serving/listeners/grpc/ended-calls.ts";
 import { Responder, type Encoded } from "../../../src/serving/listeners/grpc/framing.ts";
-import { successOf } from "../../../src/protocols/nacos/payload.ts";
+import { successOf } from "../../../src/protocols/nacos/grpc/payload.ts";
 
 useMemberSettings();
 

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { grpcPortOffset } from "../../../src/protocols/nacos/server.ts";
+import { grpcPortOffset } from "../../../src/protocols/nacos/grpc/server.ts";
 import { freePortRun, freePorts } from "../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../test/support/member-process.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";

@@ -1,7 +1,7 @@
 // The connection of one Nacos 2 client, with little processor time for each.
 
 import { connect, type Socket } from "node:net";
-import { payload } from "../../../src/protocols/nacos/payload.ts";
+import { payload } from "../../../src/protocols/nacos/grpc/payload.ts";
 import { withPrefix } from "../../../test/support/grpc-frame.ts";
 import {
   callHeaders,

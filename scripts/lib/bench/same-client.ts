@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs"
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import manifest from "../../../package.json" with { type: "json" };
-import { grpcPortOffset } from "../../../src/protocols/nacos/server.ts";
+import { grpcPortOffset } from "../../../src/protocols/nacos/grpc/server.ts";
 import { releaseNames, releases } from "../../../test/release/releases.ts";
 import { freePortRun } from "../../../test/support/free-ports.ts";
 import { exitStatus } from "./verdict.ts";

@@ -13,7 +13,7 @@ import {
   heartbeatTimes,
   hostFrom,
   registrationOf,
-} from "../../protocols/nacos/instances.ts";
+} from "../../protocols/nacos/naming/instances.ts";
 import {
   groupedName,
   readService,

@@ -11,7 +11,7 @@ import type { Instance } from "../../client/types.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { copyMarkOf } from "../../protocols/consul/copies.ts";
-import { persistenceOf, providerFacts } from "../../protocols/nacos/instances.ts";
+import { persistenceOf, providerFacts } from "../../protocols/nacos/naming/instances.ts";
 import { ownerOf, sorted, type InstanceEntry, type LinkedInstance } from "../instances.ts";
 import { reasonOf } from "../link-error.ts";
 import {

@@ -1,7 +1,7 @@
 /** The list of all endpoints, in the order of /openapi.json. An endpoint exists by being in it. */
 
 import type { Endpoint, Route } from "../../serving/listeners/http/endpoint.ts";
-import { configurationEndpoints } from "../nacos/endpoints.ts";
+import { configurationEndpoints } from "../nacos/configurations/endpoints.ts";
 import { getActivity, whoAmI } from "./routes/activity.ts";
 import { deleteAnonymous, getAnonymous, putAnonymous } from "./routes/anonymous.ts";
 import { applyBatch } from "./routes/batch.ts";

@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { test } from "vitest";
-import { adminAt, adminScripts } from "../../protocols/nacos/admin-scripts.ts";
+import { adminAt, adminScripts } from "../../protocols/nacos/http/admin-scripts.ts";
 import { needsAddressIn } from "../../support/needs.ts";
 
 test.for(Object.entries(adminScripts))("%s", async ([, expectScript], context) => {

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { nacosRoutes } from "../../../src/protocols/nacos/routes.ts";
-import { grpcPortOffset, nacosServer } from "../../../src/protocols/nacos/server.ts";
+import { nacosRoutes } from "../../../src/protocols/nacos/http/routes.ts";
+import { grpcPortOffset, nacosServer } from "../../../src/protocols/nacos/grpc/server.ts";
 import { serve } from "../../protocols/native/harness.ts";
 import { certificatesFor } from "../../support/certificates.ts";
 import { TestCluster } from "../../support/cluster.ts";

@@ -2,8 +2,8 @@
 
 import { createHash } from "node:crypto";
 import type { AccessRight, AccessToken } from "../../../src/base/lib/access-token.ts";
-import { nacosRoutes } from "../../../src/protocols/nacos/routes.ts";
-import { nacosServer } from "../../../src/protocols/nacos/server.ts";
+import { nacosRoutes } from "../../../src/protocols/nacos/http/routes.ts";
+import { nacosServer } from "../../../src/protocols/nacos/grpc/server.ts";
 import { serve, type ServeOptions } from "../native/harness.ts";
 import { NacosClient, type Fields } from "../../support/nacos-client.ts";
 

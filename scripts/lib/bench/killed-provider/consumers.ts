@@ -5,7 +5,7 @@ import { connect } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Registry } from "../../../../src/client/registry.ts";
 import { watchRequest, watchResponse, eventTypes } from "../../../../src/protocols/etcd/messages.ts";
-import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
+import { grpcPortOffset } from "../../../../src/protocols/nacos/grpc/server.ts";
 import { any, clusterLoadAssignment, discoveryResponse } from "../../../../src/protocols/xds/messages.ts";
 import { typeUrls } from "../../../../src/protocols/xds/resources.ts";
 import { MessageReader } from "../../../../src/serving/listeners/grpc/framing.ts";

@@ -3,7 +3,7 @@
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fullJitter } from "../../../../src/base/lib/backoff.ts";
-import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
+import { grpcPortOffset } from "../../../../src/protocols/nacos/grpc/server.ts";
 import { typeUrls } from "../../../../src/protocols/xds/resources.ts";
 import { checkEveryMs, NacosConnection, requests } from "../nacos-connection.ts";
 import type { Gateway, Ports } from "../protocols/clients.ts";

@@ -5,10 +5,10 @@ import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node
 import { methods } from "../../../../src/protocols/etcd/methods.ts";
 import { MessageReader } from "../../../../src/serving/listeners/grpc/framing.ts";
 import { withPrefix } from "../../../../test/support/grpc-frame.ts";
-import { configurationRequests } from "../../../../src/protocols/nacos/configuration-requests.ts";
-import { namingRequests } from "../../../../src/protocols/nacos/naming-requests.ts";
-import { payload, typeOf } from "../../../../src/protocols/nacos/payload.ts";
-import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
+import { configurationRequests } from "../../../../src/protocols/nacos/grpc/configuration-requests.ts";
+import { namingRequests } from "../../../../src/protocols/nacos/grpc/naming-requests.ts";
+import { payload, typeOf } from "../../../../src/protocols/nacos/grpc/payload.ts";
+import { grpcPortOffset } from "../../../../src/protocols/nacos/grpc/server.ts";
 import { discoveryRequest } from "../../../../src/protocols/xds/messages.ts";
 import { typeUrls } from "../../../../src/protocols/xds/resources.ts";
 import { streamPath } from "../../../../src/protocols/xds/server.ts";

@@ -5,7 +5,7 @@ import { request } from "node:http";
 import { readConfig } from "../../../../src/base/config/read-config.ts";
 import { consulRoutes } from "../../../../src/protocols/consul/routes.ts";
 import { pages } from "../../../../src/protocols/etcd/pages.ts";
-import { nacosRoutes } from "../../../../src/protocols/nacos/routes.ts";
+import { nacosRoutes } from "../../../../src/protocols/nacos/http/routes.ts";
 import { allExamples } from "../../../../src/protocols/native/docs/store-examples.ts";
 import { storeEndpoints, nativeRoutes } from "../../../../src/protocols/native/endpoints.ts";
 import { gatewayRoutes } from "../../../../src/member/gateways.ts";

@@ -2,7 +2,7 @@
 
 import { packContent } from "../../../../src/protocols/consul/keys/entry.ts";
 import { leaseNameOf } from "../../../../src/protocols/etcd/names.ts";
-import { encodeConfiguration } from "../../../../src/protocols/nacos/stored-configuration.ts";
+import { encodeConfiguration } from "../../../../src/protocols/nacos/configurations/stored-configuration.ts";
 import { nodeName } from "../../../../src/state/keyspace/node-names.ts";
 import { marks } from "../../../../src/serving/legacy/untyped-checks.ts";
 import { configurationKeyName } from "../../../../src/state/keyspace/configuration-keys.ts";

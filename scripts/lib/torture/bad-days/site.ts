@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Json } from "../../../../src/api/types.ts";
 import { accessRights } from "../../../../src/base/lib/access-token.ts";
-import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
+import { grpcPortOffset } from "../../../../src/protocols/nacos/grpc/server.ts";
 import { freePortRun } from "../../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../../test/support/member-process.ts";
 import { waitFor } from "../../../../test/support/wait-for.ts";

@@ -1,0 +1,288 @@
+/** Configurations in our own API, for the console and the command line. They work without `--nacos-listen`. */
+
+import { z } from "zod";
+import type {
+  Configuration,
+  ConfigurationList,
+  ConfigurationName,
+  ImportResult,
+  ListenerList,
+} from "../../../api/configurations.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
+import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
+import { body, noBody, readBytes, type BodyRule } from "../../../serving/listeners/http/body.ts";
+import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import {
+  flagParameter,
+  integerParameter,
+  namespaceParameter,
+} from "../../../serving/listeners/http/parameters.ts";
+import type { KeyspaceView } from "../../../state/keyspace/view.ts";
+import { oneOf, serviceName, strict, text } from "../../../serving/input/schema-parts.ts";
+import { policies } from "../../../serving/policy.ts";
+import { archiveBytesMax, readPublication } from "./fields.ts";
+import * as configurations from "./configurations.ts";
+import { listenersOf } from "../listeners/listener-list.ts";
+
+const path = "/v1/configurations/{group}/{dataId}";
+const params = { group: serviceName, dataId: serviceName };
+const query = { namespace: namespaceParameter };
+const search = text(512, 0).default("").describe("Words that the group or the data id must contain.");
+const md5 = text(32, 0).default("").describe("Only if the present content has this MD5.");
+
+/** The largest configuration has 1.5 MiB, and JSON escapes make it longer. */
+const bodyBytesMax = 4 * 1024 * 1024;
+
+/** Loaded on first use, because its YAML and ZIP libraries are large. */
+const archives = () => import("./archive.ts");
+
+const zipBody: BodyRule<Buffer> = {
+  schema: z.unknown(),
+  mediaTypes: ["application/zip"],
+  isRequired: true,
+  read: (exchange, limits) => readBytes(exchange, { bytesMax: archiveBytesMax, ...limits }),
+};
+
+function matching(wanted: string): (listed: configurations.Listed) => boolean {
+  const words = wanted.toLowerCase().split(/\s+/);
+  return ({ group, dataId }) => {
+    const names = `${group}/${dataId}`.toLowerCase();
+    return words.every((word) => names.includes(word));
+  };
+}
+
+/** Unlike Nacos' `casMd5`, it fails for a configuration that does not exist. "" sets no condition. */
+function hasMd5(wanted: string): configurations.Condition {
+  return (present) => wanted === "" || present?.md5 === wanted;
+}
+
+function written(
+  { revision }: KeyspaceView,
+  isWritten: boolean,
+  otherwise = "The configuration was modified meanwhile.",
+): HttpResponse {
+  if (isWritten) return json(200, { revision });
+  throw new RollcallError("precondition_failed", otherwise);
+}
+
+export const configurationEndpoints: readonly Endpoint[] = [
+  read({
+    id: "listConfigurations",
+    policy: { ...policies.readConfigurations, priority: "list" },
+    path: "/v1/configurations",
+    summary:
+      "The configurations of a namespace whose group and data id have all words of the search. With `deleted`, those that can be restored.",
+    query: {
+      ...query,
+      search,
+      limit: integerParameter(1, 1_000)
+        .default(200)
+        .describe("The maximum number of configurations to return."),
+      deleted: flagParameter.describe("List the deleted configurations instead."),
+    },
+    responses: [{ status: 200, description: "The first matches.", schema: null }],
+    handle: async ({
+      caller,
+      query: { namespace = caller.namespace, search, limit, deleted: areDeleted },
+    }) => {
+      const list = areDeleted ? configurations.listDeleted : configurations.listConfigurations;
+      const listed = (await list(caller, namespace, matching(search))).slice(0, limit);
+      const found = [];
+      for await (const { group, dataId, type, by, modifiedAt, deleted } of configurations.decoded(listed))
+        found.push({ group, dataId, type, by, modifiedAt, deleted });
+      return json<ConfigurationList>(200, { configurations: found });
+    },
+  }),
+  read({
+    id: "exportConfigurations",
+    policy: { ...policies.readConfigurations, priority: "list" },
+    path: "/v1/configurations/export",
+    summary: "The configurations of a namespace that match the search, as a ZIP in Nacos' format.",
+    query: { ...query, search },
+    responses: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
+    handle: async ({ caller, query: { namespace = caller.namespace, search } }) => {
+      const { exportArchive } = await archives();
+      const listed = await configurations.listConfigurations(caller, namespace, matching(search));
+      return exportArchive(caller, listed, "current");
+    },
+  }),
+  write({
+    id: "importConfigurations",
+    policy: policies.writeConfigurations,
+    method: "POST",
+    path: "/v1/configurations/import",
+    summary:
+      "Publish the configurations of a ZIP in Nacos' format. With `ifPresent=abort`, nothing is published if one of them exists.",
+    query: {
+      ...query,
+      ifPresent: oneOf(["abort", "skip", "overwrite"])
+        .default("abort")
+        .describe("What to do if a configuration exists already."),
+    },
+    keepsResult: false,
+    body: zipBody,
+    errors: ["conflict"],
+    responses: [
+      { status: 200, description: "What was imported, skipped, and not recognized.", schema: null },
+    ],
+    handle: async (call) => {
+      const { namespace = call.caller.namespace, ifPresent } = call.query;
+      const { readArchive } = await archives();
+      const { configurations: given, unrecognized } = await readArchive(call.caller, call.body, namespace);
+      if (ifPresent === "abort") {
+        await call.caller.read({ consistency: "linearizable", waitMs: call.options.timeoutMs });
+        const present = given.find(
+          (one) => configurations.findConfiguration(call.caller.view, one.name) !== null,
+        );
+        if (present !== undefined)
+          throw new RollcallError(
+            "conflict",
+            `${present.name.group}/${present.name.dataId} exists already, so nothing was imported. Choose to skip or to overwrite existing configurations.`,
+          );
+      }
+      const condition = ifPresent === "overwrite" ? configurations.always : configurations.ifAbsent;
+      const [imported, skipped]: [ConfigurationName[], ConfigurationName[]] = [[], []];
+      for (const one of given) {
+        const isWritten = await configurations.publish(call, one.name, one.publication, condition);
+        (isWritten ? imported : skipped).push({ group: one.name.group, dataId: one.name.dataId });
+      }
+      return json<ImportResult>(200, { imported, skipped, unrecognized });
+    },
+  }),
+  read({
+    id: "getConfiguration",
+    policy: policies.readConfigurations,
+    path,
+    summary:
+      "One configuration with its earlier versions, the newest first. With `deleted`, one that can be restored.",
+    params,
+    query: { ...query, deleted: flagParameter.describe("Read a deleted configuration instead.") },
+    responses: [{ status: 200, description: "The configuration.", schema: null }],
+    handle: ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, deleted } }) => {
+      const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
+      const found = find(caller.view, { namespace, group, dataId });
+      if (found !== null) return json<Configuration>(200, found);
+      throw new RollcallError(
+        "not_found",
+        `There is no ${deleted ? "deleted " : ""}configuration ${group}/${dataId}.`,
+      );
+    },
+  }),
+  read({
+    id: "listConfigurationListeners",
+    policy: { ...policies.readConfigurations, priority: "list" },
+    path: `${path}/listeners`,
+    summary:
+      "The clients that listen to a configuration at any member, with the version that each has. `allCurrent` is null if a member is silent.",
+    params,
+    query: {
+      ...query,
+      limit: integerParameter(1, 100_000)
+        .default(1_000)
+        .describe("The maximum number of listeners to return."),
+    },
+    responses: [
+      { status: 200, description: "Listeners without the present version come first.", schema: null },
+    ],
+    handle: async ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, limit } }) => {
+      const list = await listenersOf(caller, { namespace, group, dataId });
+      if (list.md5 === "" && list.total === 0)
+        throw new RollcallError("not_found", `There is no configuration ${group}/${dataId}.`);
+      return json<ListenerList>(200, { ...list, listeners: list.listeners.slice(0, limit) });
+    },
+  }),
+  write({
+    id: "putConfiguration",
+    policy: policies.writeConfigurations,
+    method: "PUT",
+    path,
+    summary:
+      "Publish a configuration. With `ifMd5` only if its content has that MD5 now, and with `ifAbsent` only if it does not exist.",
+    params,
+    query,
+    keepsResult: false,
+    body: body(
+      strict({
+        content: z.string().min(1, { error: "must not be empty" }).describe("The text of the configuration."),
+        type: text(32).default("text").describe("Its format, such as `yaml` or `properties`."),
+        encryptedDataKey: text(4_096, 0)
+          .default("")
+          .describe("For Nacos clients that encrypt the content. Stored as it is."),
+        description: text(1_024, 0).optional().describe("A note for people."),
+        ifMd5: md5,
+        ifAbsent: z
+          .boolean({ error: "must be true or false" })
+          .default(false)
+          .describe("Only if the configuration does not exist."),
+      }),
+      { bytesMax: bodyBytesMax },
+    ),
+    responses: [{ status: 200, description: "The configuration is published.", schema: null }],
+    handle: async (call) => {
+      const { ifMd5, ifAbsent, description: desc, ...given } = call.body;
+      const named = { namespace: call.query.namespace ?? call.caller.namespace, ...call.params };
+      const condition = ifAbsent ? configurations.ifAbsent : hasMd5(ifMd5);
+      const isWritten = await configurations.publish(
+        call,
+        named,
+        readPublication({ ...given, desc }),
+        condition,
+      );
+      const exists = `The configuration ${named.group}/${named.dataId} exists already.`;
+      return written(call.caller.view, isWritten, ifAbsent ? exists : undefined);
+    },
+  }),
+  write({
+    id: "deleteConfiguration",
+    policy: policies.writeConfigurations,
+    method: "DELETE",
+    path,
+    summary:
+      "Delete a configuration. Its history is kept, unless `purge` is set. With `ifMd5` only if its content has that MD5 now.",
+    params,
+    query: {
+      ...query,
+      ifMd5: md5,
+      purge: flagParameter.describe("Also delete its history, so that it cannot be restored."),
+    },
+    keepsResult: false,
+    body: noBody,
+    responses: [
+      { status: 200, description: "The configuration is deleted, or did not exist.", schema: null },
+    ],
+    handle: async (call) => {
+      const { namespace = call.caller.namespace, ifMd5, purge } = call.query;
+      const remove = purge ? configurations.purge : configurations.remove;
+      const isRemoved = await remove(call, { namespace, ...call.params }, hasMd5(ifMd5));
+      return written(call.caller.view, isRemoved);
+    },
+  }),
+  write({
+    id: "restoreConfiguration",
+    policy: policies.writeConfigurations,
+    method: "POST",
+    path: `${path}/restore`,
+    summary: "Publish a deleted configuration again, as it was when it was deleted.",
+    params,
+    query,
+    keepsResult: false,
+    body: noBody,
+    errors: ["not_found", "conflict"],
+    responses: [{ status: 200, description: "The configuration is published.", schema: null }],
+    handle: async (call) => {
+      const { group, dataId } = call.params;
+      const outcome = await configurations.restore(call, {
+        namespace: call.query.namespace ?? call.caller.namespace,
+        group,
+        dataId,
+      });
+      if (outcome === "restored") return written(call.caller.view, true);
+      throw outcome === "exists"
+        ? new RollcallError(
+            "conflict",
+            `${group}/${dataId} exists. Publish one of its earlier versions instead.`,
+          )
+        : new RollcallError("not_found", `There is no deleted configuration ${group}/${dataId}.`);
+    },
+  }),
+];

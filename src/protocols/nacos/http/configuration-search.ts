@@ -1,0 +1,179 @@
+/** Searches configurations, and imports and exports them, as Nacos' console and scripts do. */
+
+import { configurationKeyName } from "../../../state/keyspace/configuration-keys.ts";
+import type { Key } from "../../../state/keyspace/model.ts";
+import { text, type HttpResponse } from "../../../serving/listeners/http/response.ts";
+import { readLimits } from "../../common/read-budget.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
+import { longJson } from "../../../serving/listeners/http/long-response.ts";
+import { exportArchive, readArchive } from "../configurations/archive.ts";
+import {
+  always,
+  decoded,
+  findConfiguration,
+  ifAbsent,
+  listConfigurations,
+  publish,
+  type Listed,
+} from "../configurations/configurations.ts";
+import { consoleSuccess, failure, longSuccess, success, type NacosCall } from "./call.ts";
+import { nameFields, nameIn, tenantIn } from "./configurations.ts";
+import { namespaceOf, readNamespace } from "../names.ts";
+import { invalidParameter, pageIn } from "./parameters.ts";
+import type { Configuration } from "../configurations/stored-configuration.ts";
+
+/** `*` stands for any text. An empty pattern matches everything. */
+function matches(pattern: string, value: string): boolean {
+  const [first = "", ...others] = pattern.split("*");
+  const last = others.pop();
+  if (last === undefined) return pattern === "" || pattern === value;
+  if (!value.startsWith(first)) return false;
+  let at = first.length;
+  for (const part of others) {
+    const found = value.indexOf(part, at);
+    if (found < 0) return false;
+    at = found + part.length;
+  }
+  return value.length - last.length >= at && value.endsWith(last);
+}
+
+function listIn(text: string): readonly string[] {
+  return text.split(",").filter((item) => item !== "");
+}
+
+/** Nacos identifies a configuration by a number too. */
+function idOf({ key }: Pick<Listed, "key">): string {
+  return String(key.createRevision);
+}
+
+async function select(call: NacosCall, isBlur: boolean): Promise<readonly Listed[]> {
+  const { parameters, caller } = call;
+  const fits = isBlur ? matches : (wanted: string, value: string) => wanted === "" || wanted === value;
+  const [dataId, group] = [parameters.text("dataId"), parameters.text("group", "groupName")];
+  const filters =
+    call.api === "admin"
+      ? { content: "configDetail", tags: "configTags", types: "type" }
+      : { content: "config_detail", tags: "config_tags", types: "types" };
+  const [appName, content] = [parameters.text("appName"), parameters.text(filters.content)];
+  const setOf = (name: string): ReadonlySet<string> => new Set(listIn(parameters.text(name)));
+  const [ids, tags, types] = [setOf("ids"), setOf(filters.tags), setOf(filters.types)];
+  const named = await listConfigurations(caller, namespaceOf(call.caller, tenantIn(call)), (one) =>
+    ids.size > 0 ? ids.has(idOf(one)) : fits(dataId, one.dataId) && fits(group, one.group),
+  );
+  if (named.length === 0) caller.requireCaughtUp();
+  if (appName === "" && content === "" && tags.size === 0 && types.size === 0) return named;
+  const selected = new Set<Key>();
+  for await (const found of decoded(named))
+    if (
+      (appName === "" || appName === found.appName) &&
+      (types.size === 0 || types.has(found.type)) &&
+      (tags.size === 0 || listIn(found.tags).some((tag) => tags.has(tag))) &&
+      matches(content, found.content)
+    )
+      selected.add(found.key);
+  return named.filter(({ key }) => selected.has(key));
+}
+
+function timesOf({ createdAt, modifiedAt }: Key) {
+  return { createTime: createdAt, modifyTime: modifiedAt };
+}
+
+/** The lists of the admin API have no contents. */
+function itemOf(call: NacosCall, listed: Listed & Configuration) {
+  const { key, content, md5, encryptedDataKey, appName, type } = listed;
+  const others = call.api === "admin" ? timesOf(key) : { content, encryptedDataKey };
+  return { id: idOf(listed), ...nameFields(call, listed), md5, appName, type, ...others };
+}
+
+/** Version 2 does not wrap this response. */
+export async function search(call: NacosCall): Promise<HttpResponse> {
+  const kind = call.parameters.text("search") || "blur";
+  if (kind !== "blur" && kind !== "accurate") throw invalidParameter("search", "must be accurate or blur");
+  const page = pageIn(call.parameters, await select(call, kind === "blur"));
+  const isAdmin = call.api === "admin";
+  if (!isAdmin && page.pageItems.reduce((sum, { key }) => sum + key.value.length, 0) > readLimits.bytes)
+    throw new RollcallError(
+      "too_large",
+      `A page can have ${readLimits.bytes} bytes. Choose a smaller pageSize.`,
+    );
+  const pageItems = [];
+  for await (const found of decoded(page.pageItems)) pageItems.push(itemOf(call, found));
+  const data = { ...page, pageItems: pageItems.values() };
+  return isAdmin ? longSuccess(call, data) : longJson(call, 200, data);
+}
+
+/** The names in a namespace, without contents. */
+export async function names(call: NacosCall): Promise<HttpResponse> {
+  const items = [];
+  const leftOut = { content: null, md5: null, encryptedDataKey: null };
+  for await (const found of decoded(await select(call, false)))
+    items.push({
+      ...itemOf(call, found),
+      ...(call.api !== "admin" && { ...leftOut, lastModified: found.modifiedAt }),
+    });
+  return longSuccess(call, items.values());
+}
+
+/** In version 1 this is `show=all`, which responds with an empty body if there is no such configuration. */
+export function details(call: NacosCall): HttpResponse {
+  const { view } = call.caller;
+  const name = nameIn(call);
+  const [key, found] = [view.key(configurationKeyName(name)), findConfiguration(view, name)];
+  const isAdmin = call.api === "admin";
+  if (key === null || found === null) {
+    call.caller.requireCaughtUp();
+    return isAdmin
+      ? failure(call, "notFound", "Config not exist, please publish Config first.")
+      : text(200, "");
+  }
+  const { content, encryptedDataKey, use, effect, schema } = found;
+  return success(call, {
+    ...itemOf(call, { ...name, key, ...found }),
+    ...timesOf(key),
+    content,
+    encryptedDataKey,
+    createUser: found.by,
+    createIp: null,
+    desc: found.description,
+    configTags: found.tags,
+    ...(!isAdmin && { use, effect, schema }),
+  });
+}
+
+export async function exportZip(call: NacosCall): Promise<HttpResponse> {
+  const format = call.api === "admin" || call.parameters.flag("exportV2") === true ? "current" : "old";
+  return exportArchive(call.caller, await select(call, true), format);
+}
+
+/** As in Nacos, `ABORT` stops at the first configuration that exists, and keeps those before it. */
+export async function importZip(call: NacosCall): Promise<HttpResponse> {
+  const { parameters } = call;
+  const policy = parameters.text("policy") || "ABORT";
+  if (!["ABORT", "SKIP", "OVERWRITE"].includes(policy))
+    throw invalidParameter("policy", "must be ABORT, SKIP or OVERWRITE");
+  if (parameters.file === null)
+    throw invalidParameter("file", "is required: upload the ZIP as multipart/form-data");
+  const namespace = readNamespace(
+    call.caller,
+    call.api === 1 ? parameters.text("namespace", "tenant") : tenantIn(call),
+  );
+  const { configurations, unrecognized } = await readArchive(call.caller, parameters.file, namespace);
+  const failData: object[] = [];
+  const skipData: object[] = [];
+  for (const { name, publication } of configurations) {
+    const shown = { dataId: name.dataId, group: name.group };
+    if (failData.length > 0) skipData.push(shown);
+    else if (!(await publish(call, name, publication, policy === "OVERWRITE" ? always : ifAbsent)))
+      (policy === "SKIP" ? skipData : failData).push(shown);
+  }
+  return consoleSuccess(call, {
+    succCount: configurations.length - failData.length - skipData.length,
+    skipCount: skipData.length,
+    ...(failData.length > 0 && { failData }),
+    ...(skipData.length > 0 && { skipData }),
+    ...(unrecognized.length > 0 && {
+      unrecognizedCount: unrecognized.length,
+      unrecognizedData: unrecognized.map((itemName) => ({ itemName })),
+    }),
+  });
+}
