@@ -47,7 +47,10 @@ export const layers: Readonly<Record<string, Layer>> = {
     outside: anything,
   },
   // Links use these translations too.
-  "protocols/consul/copies.ts": { imports: ["protocols", "serving", "state", "base/lib"], outside: ["zod"] },
+  "protocols/consul/translation/copies.ts": {
+    imports: ["protocols", "serving", "state", "base/lib"],
+    outside: ["zod"],
+  },
   "protocols/eureka/copies.ts": { imports: ["protocols", "state"], outside: "nothing" },
   "protocols/nacos/naming/instances.ts": {
     imports: ["protocols", "serving", "state", "base/lib"],
@@ -154,7 +157,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "client",
       "protocols/nacos/naming/instances.ts",
       "protocols/nacos/names.ts",
-      "protocols/consul/copies.ts",
+      "protocols/consul/translation/copies.ts",
       "protocols/eureka/copies.ts",
       ...apiWithoutSchemas,
       "base/observability",
@@ -166,11 +169,11 @@ export const layers: Readonly<Record<string, Layer>> = {
   agent: {
     imports: [
       "client/provider/own-address.ts",
-      "protocols/consul/check-definitions.ts",
-      "protocols/consul/definition-fields.ts",
+      "protocols/consul/translation/check-definitions.ts",
+      "protocols/consul/translation/definition-fields.ts",
       "protocols/consul/filter",
-      "protocols/consul/go-values.ts",
-      "protocols/consul/self-description.ts",
+      "protocols/consul/go-formats/values.ts",
+      "protocols/consul/members/self-description.ts",
       "serving/input/invalid.ts",
       "serving/input/json.ts",
       "serving/input/json-scan.ts",
@@ -232,8 +235,8 @@ export const unlimitedUsers: Readonly<Record<string, string>> = {
   "common/regions.ts": "every token may know the names of the regions",
   "common/keys/consumer-keys.ts": "finds out which service a range of keys stands for",
   "consul/keys/spelling.ts": "all writers of one path must choose the same key",
-  "consul/lookup.ts": "every token may read the nodes of its services",
-  "consul/registration.ts": "a registration keeps the probes and services that it does not change",
+  "consul/services/lookup.ts": "every token may read the nodes of its services",
+  "consul/services/registration.ts": "a registration keeps the probes and services that it does not change",
   "etcd/queue.ts": "a client that has lost its token leaves the queue of a lock",
   "nacos/records.ts": "the records of namespaces, and the history of deleted configurations",
   "native/presence/session.ts": "reports a client that has gone",

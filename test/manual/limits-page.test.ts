@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { flagOf, optionNames, options } from "../../src/base/config/options.ts";
 import { sendersMax } from "../../src/cluster/replica/writes/received-batches.ts";
 import { readLimits } from "../../src/protocols/common/read-budget.ts";
-import { bodyCounts } from "../../src/protocols/consul/definition-fields.ts";
+import { bodyCounts } from "../../src/protocols/consul/translation/definition-fields.ts";
 import { uncountedBytes } from "../../src/protocols/zookeeper/output.ts";
 import { keyspaceLimits as keys } from "../../src/state/keyspace/limits.ts";
 import { nameRule, serviceNameRule } from "../../src/base/lib/names.ts";

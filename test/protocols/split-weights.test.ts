@@ -7,7 +7,7 @@ import { leftoversInWords, sharesOf } from "../../src/api/diagnosis/split.ts";
 import { finish } from "../../src/base/lib/steps.ts";
 import { scaleFor } from "../../src/base/lib/split-scale.ts";
 import { splitOf } from "../../src/protocols/common/split-weights.ts";
-import { fromConsul } from "../../src/protocols/consul/copies.ts";
+import { fromConsul } from "../../src/protocols/consul/translation/copies.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import type { Host } from "../../src/protocols/nacos/naming/instances.ts";

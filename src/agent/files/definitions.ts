@@ -6,7 +6,12 @@
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isName, isServiceName, nameRule, serviceNameRule } from "../../base/lib/names.ts";
 import { isReserved } from "../../base/lib/reserved.ts";
-import { commonOf, definitionOf, namedChecks, scheduleOf } from "../../protocols/consul/check-definitions.ts";
+import {
+  commonOf,
+  definitionOf,
+  namedChecks,
+  scheduleOf,
+} from "../../protocols/consul/translation/check-definitions.ts";
 import {
   checkFields,
   isWildcardAddress,
@@ -14,8 +19,8 @@ import {
   noMesh,
   serviceFields,
   shapeOf,
-} from "../../protocols/consul/definition-fields.ts";
-import { durationMs } from "../../protocols/consul/go-values.ts";
+} from "../../protocols/consul/translation/definition-fields.ts";
+import { durationMs } from "../../protocols/consul/go-formats/values.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { checksFault } from "../../state/registry/check-faults.ts";
 import { checkStatuses, type ProbeCheck, type TtlCheck } from "../../state/registry/checks.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { printableLine } from "../../base/lib/printable.ts";
 import { finish, type Steps } from "../../base/lib/steps.ts";
-import { isWildcardAddress } from "../../protocols/consul/definition-fields.ts";
+import { isWildcardAddress } from "../../protocols/consul/translation/definition-fields.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import type { Settings } from "./contract.ts";
 import {

@@ -13,7 +13,7 @@ import { Connections } from "../../base/net/connections.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
 import { readBody } from "../../base/net/read-body.ts";
 import type { Logger } from "../../base/observability/logger.ts";
-import { durationMs } from "../../protocols/consul/go-values.ts";
+import { durationMs } from "../../protocols/consul/go-formats/values.ts";
 import { browserOf, refuseForeignPages } from "../../serving/listeners/http/browsers.ts";
 import type { LocalRequest, LocalResponse } from "../local/contract.ts";
 import type { Callers } from "./callers.ts";

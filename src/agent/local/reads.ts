@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { within } from "../../cluster/runtime/node-runtime.ts";
-import { durationMs, durationText } from "../../protocols/consul/go-values.ts";
+import { durationMs, durationText } from "../../protocols/consul/go-formats/values.ts";
 import { isMonitor } from "../../serving/access/rights.ts";
 import { must, nodesResource, plain, resourceOf, serviceFor, type Call } from "./call.ts";
 import type { LocalResponse } from "./contract.ts";

@@ -1,6 +1,6 @@
 /** Runs the program of a script check once, without a shell. */
 
-import { durationText } from "../../protocols/consul/go-values.ts";
+import { durationText } from "../../protocols/consul/go-formats/values.ts";
 import type { ScriptCheck } from "../files/definitions.ts";
 import { later, type Result, type Time } from "./check.ts";
 

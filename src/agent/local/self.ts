@@ -12,7 +12,7 @@ import {
   selfJson,
   versionJson,
   type Peer,
-} from "../../protocols/consul/self-description.ts";
+} from "../../protocols/consul/members/self-description.ts";
 import type { MemberResponse } from "../forward/contract.ts";
 import { plain, type Call } from "./call.ts";
 import type { LocalResponse } from "./contract.ts";

@@ -8,7 +8,7 @@ import { mkdir, open, readdir, readFile, rename, rm, stat, utimes, writeFile } f
 import { uptime } from "node:os";
 import { join } from "node:path";
 import type { Logger } from "../../base/observability/logger.ts";
-import { isZero } from "../../protocols/consul/go-values.ts";
+import { isZero } from "../../protocols/consul/go-formats/values.ts";
 import { checkStatuses } from "../../state/registry/checks.ts";
 import { readCheck, readService, type DefinedCheck } from "../files/definitions.ts";
 import { parseJsonTree } from "../files/json.ts";

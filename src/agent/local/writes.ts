@@ -3,8 +3,8 @@
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isName, nameRule } from "../../base/lib/names.ts";
-import { bodyCounts } from "../../protocols/consul/definition-fields.ts";
-import { goFlag } from "../../protocols/consul/go-values.ts";
+import { bodyCounts } from "../../protocols/consul/translation/definition-fields.ts";
+import { goFlag } from "../../protocols/consul/go-formats/values.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { checkStatuses, type CheckStatus } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";

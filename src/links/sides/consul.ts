@@ -2,7 +2,7 @@
 
 import { inParallel } from "../../client/lib/in-parallel.ts";
 import { joinNames } from "../../base/lib/names.ts";
-import { fromConsul, toConsul } from "../../protocols/consul/copies.ts";
+import { fromConsul, toConsul } from "../../protocols/consul/translation/copies.ts";
 import {
   foreignEntry,
   foreignMarks,

@@ -10,7 +10,7 @@ import type { Registry } from "../../client/registry.ts";
 import type { Instance } from "../../client/types.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { joinNames } from "../../base/lib/names.ts";
-import { copyMarkOf } from "../../protocols/consul/copies.ts";
+import { copyMarkOf } from "../../protocols/consul/translation/copies.ts";
 import { persistenceOf, providerFacts } from "../../protocols/nacos/naming/instances.ts";
 import { ownerOf, sorted, type InstanceEntry, type LinkedInstance } from "../instances.ts";
 import { reasonOf } from "../link-error.ts";

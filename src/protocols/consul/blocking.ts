@@ -16,10 +16,10 @@ import { instancesNamed } from "../common/services.ts";
 import { silenceMsOf } from "../common/regions.ts";
 import { type LongText } from "../../base/lib/long-text.ts";
 import type { ConsulCall } from "./call.ts";
-import { factsOf } from "./facts.ts";
-import { durationMs } from "./go-values.ts";
-import { nodeRecord, withNodeSnapshot, nodesRevision } from "./lookup.ts";
-import { ServerLists, serversEveryMs, type ServerList } from "./server-list.ts";
+import { factsOf } from "./translation/facts.ts";
+import { durationMs } from "./go-formats/values.ts";
+import { nodeRecord, withNodeSnapshot, nodesRevision } from "./services/lookup.ts";
+import { ServerLists, serversEveryMs, type ServerList } from "./members/server-list.ts";
 
 const waitMsDefault = 300_000;
 

@@ -20,12 +20,12 @@ import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { regionsOf, type Region } from "../common/regions.ts";
 import { type Instance } from "../../state/registry/model.ts";
-import { Directory } from "./directory.ts";
+import { Directory } from "./services/directory.ts";
 import { filterFor, type Filter } from "./filter/filter.ts";
 import type { Shape } from "./filter/selectors.ts";
-import { durationMs, goFlag } from "./go-values.ts";
+import { durationMs, goFlag } from "./go-formats/values.ts";
 import { machineOf } from "./machine.ts";
-import type { Server } from "./servers.ts";
+import type { Server } from "./members/servers.ts";
 
 export interface ConsulCall extends HttpCall {
   /** The name of the data center, which is an option. */

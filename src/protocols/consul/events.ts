@@ -17,11 +17,11 @@ import { SharedWrites } from "../../serving/writes/shared-writes.ts";
 import { readRecord, writeRecordOver } from "../common/records.ts";
 import { queryHeaders, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";
-import { factsOf } from "./facts.ts";
+import { factsOf } from "./translation/facts.ts";
 import { shapes } from "./filter/selectors.ts";
-import { goPattern } from "./go-pattern.ts";
-import { tagsOf } from "./instances.ts";
-import { servicesOn } from "./lookup.ts";
+import { goPattern } from "./go-formats/pattern.ts";
+import { tagsOf } from "./translation/instances.ts";
+import { servicesOn } from "./services/lookup.ts";
 import { parseStored } from "../../serving/input/json.ts";
 
 const storedEvents = z.array(

@@ -9,7 +9,7 @@ export const gateway: Gateway = {
     const { dnsRoute } = await import("../dns/over-http.ts");
     const { endFailedSessions } = await import("./keys/session-data.ts");
     const { countLockDelays } = await import("./keys/lock-delay.ts");
-    const { noteRegisteredLogins } = await import("./logins.ts");
+    const { noteRegisteredLogins } = await import("./access/logins.ts");
     core.every("logins of services", renewalsEveryMs, noteRegisteredLogins);
     endFailedSessions(core);
     countLockDelays(core);

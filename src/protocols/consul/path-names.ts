@@ -9,7 +9,7 @@ import type { Handler } from "../../serving/listeners/http/endpoint.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { serviceResource } from "../../serving/access/rights.ts";
 import type { ConsulCall } from "./call.ts";
-import { findAlsoRemoved, findAtAgent, isRegistered, nodeNamed } from "./lookup.ts";
+import { findAlsoRemoved, findAtAgent, isRegistered, nodeNamed } from "./services/lookup.ts";
 
 type KeepsSlashes = (call: ConsulCall, written: string, single: string) => Promise<boolean> | boolean;
 

@@ -8,26 +8,26 @@ import type { Method, Route, Handler } from "../../serving/listeners/http/endpoi
 import { policies, type Policy } from "../../serving/policy.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { consoleLink } from "../common/console-link.ts";
-import * as agent from "./agent.ts";
-import * as agentReads from "./agent-reads.ts";
+import * as agent from "./agent-api/writes.ts";
+import * as agentReads from "./agent-api/reads.ts";
 import { onAgentNode } from "./agents/forwarded.ts";
 import { heartbeat } from "./agents/heartbeats.ts";
 import * as agentNode from "./agents/node.ts";
 import * as agentServices from "./agents/services.ts";
-import * as catalog from "./catalog.ts";
-import * as members from "./members.ts";
-import * as ownProcess from "./process.ts";
-import * as external from "./external.ts";
+import * as catalog from "./catalog/reads.ts";
+import * as members from "./members/members.ts";
+import * as ownProcess from "./members/process.ts";
+import * as external from "./catalog/external.ts";
 import * as events from "./events.ts";
 import * as keys from "./keys/store.ts";
 import * as sessions from "./keys/sessions.ts";
-import { agentRights } from "./agent-rights.ts";
+import { agentRights } from "./agents/rights.ts";
 import { nothing } from "./blocking.ts";
 import { consulRoute, type ConsulCall } from "./call.ts";
 import { transact } from "./keys/transaction.ts";
-import { loginRoutes, noAcls } from "./logins.ts";
+import { loginRoutes, noAcls } from "./access/logins.ts";
 import { withMeantName } from "./path-names.ts";
-import { withoutToken } from "./without-token.ts";
+import { withoutToken } from "./access/without-token.ts";
 
 type Entry = readonly [method: Method, path: string, policy: Policy, handle: Handler<ConsulCall>];
 
@@ -44,7 +44,7 @@ const {
 } = policies;
 /** Each operation of a transaction needs its own right. */
 const transactKeys = { ...writeKeys, right: "any" } as const;
-/** Several rights allow it: see `node-rights.ts`. */
+/** Several rights allow it: see `access/node-rights.ts`. */
 const maintainNode = { ...keepInstance, right: "any", scope: "nothing" } as const;
 /** The key of a claimed node is enough: see `agents/ownership.ts`. */
 const byNodeKey = { ...keepInstance, tokenless: "unrecorded" } as const;

@@ -15,8 +15,8 @@ import {
   type Instance,
 } from "../../state/registry/model.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
-import { factsOf } from "../consul/facts.ts";
-import { portOf, serversOf } from "../consul/servers.ts";
+import { factsOf } from "../consul/translation/facts.ts";
+import { portOf, serversOf } from "../consul/members/servers.ts";
 import { regionsOf } from "../common/regions.ts";
 import { instancesNamed } from "../common/services.ts";
 import { filterInSteps, finish, type Steps } from "../../base/lib/steps.ts";

@@ -89,7 +89,7 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
 
 /**
  * Any team's service may inherit the status and the address of a node. Consul's gateway decides what a limited token may
- * do to one, in `protocols/consul/node-rights.ts`.
+ * do to one, in `protocols/consul/access/node-rights.ts`.
  */
 function needsOfNodes(command: Command, right: AccessRight): readonly Need[] {
   const subjects =

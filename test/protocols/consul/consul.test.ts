@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Directory } from "../../../src/protocols/consul/directory.ts";
+import { Directory } from "../../../src/protocols/consul/services/directory.ts";
 import type { AccessRight, AccessToken } from "../../../src/base/lib/access-token.ts";
 import { dial, pauseProcess, statusesIn } from "../native/dial.ts";
 import { until } from "../native/harness.ts";

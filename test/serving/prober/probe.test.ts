@@ -9,8 +9,8 @@ import { getCACertificates, setDefaultCACertificates, type TLSSocket } from "nod
 import { expect, onTestFinished, test } from "vitest";
 import { CheckNetworks } from "../../../src/base/net/check-networks.ts";
 import { Prober } from "../../../src/serving/prober/probe.ts";
-import { checkSchema } from "../../../src/protocols/consul/definition-schemas.ts";
-import { checkOf } from "../../../src/protocols/consul/check-definitions.ts";
+import { checkSchema } from "../../../src/protocols/consul/translation/definition-schemas.ts";
+import { checkOf } from "../../../src/protocols/consul/translation/check-definitions.ts";
 import type { ProbeCheck } from "../../../src/state/registry/checks.ts";
 import { certificatesFor } from "../../support/certificates.ts";
 import { httpCheck, tcpCheck } from "../../support/checks.ts";

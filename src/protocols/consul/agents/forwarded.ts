@@ -6,7 +6,7 @@ import { RollcallError } from "../../../base/lib/errors.ts";
 import { preview } from "../../../serving/input/invalid.ts";
 import type { Handler, Method } from "../../../serving/listeners/http/endpoint.ts";
 import type { ConsulCall } from "../call.ts";
-import { agentNode } from "../lookup.ts";
+import { agentNode } from "../services/lookup.ts";
 
 /** Anybody can name a node, so the name counts only for reads, and for a session, whose body could name it too. */
 export function onAgentNode(method: Method, path: string, handle: Handler<ConsulCall>): Handler<ConsulCall> {

@@ -10,7 +10,7 @@ import type { CheckReport } from "../../../state/registry/commands.ts";
 import { isClientGone } from "../../../serving/request.ts";
 import { nodesPlace } from "../../../state/registry/model.ts";
 import type { ConsulCall } from "../call.ts";
-import { aliveOutputs } from "../instances.ts";
+import { aliveOutputs } from "../translation/instances.ts";
 import { claimedNode } from "./ownership.ts";
 
 const reportsMax = 500;

@@ -20,12 +20,12 @@ import {
 import type { DeclaredCheck } from "../../../state/registry/checks.ts";
 import { nodesPlace, type Instance } from "../../../state/registry/model.ts";
 import type { ConsulCall } from "../call.ts";
-import { factsOf, nodeAddressesOf } from "../facts.ts";
-import { fields, flagField, lenientBody, numberField, pairsField, textField } from "../fields.ts";
-import { aliveOutputs } from "../instances.ts";
-import { nodeRecord } from "../lookup.ts";
-import { asAgent, changeChecks, describedOf, putNode, updateNode } from "../registration.ts";
-import { describeNode, type Described } from "../service-definitions.ts";
+import { factsOf, nodeAddressesOf } from "../translation/facts.ts";
+import { fields, flagField, lenientBody, numberField, pairsField, textField } from "../go-formats/fields.ts";
+import { aliveOutputs } from "../translation/instances.ts";
+import { nodeRecord } from "../services/lookup.ts";
+import { asAgent, changeChecks, describedOf, putNode, updateNode } from "../services/registration.ts";
+import { describeNode, type Described } from "../translation/service-definitions.ts";
 import { asSender, claimedNode, isClaimedBySender, mustBeFree, senderOf } from "./ownership.ts";
 import { checksOfAgent, maintenanceField, servicesOfAgent } from "./services.ts";
 

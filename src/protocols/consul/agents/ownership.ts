@@ -14,10 +14,10 @@ import { allServices, serviceResource } from "../../../serving/access/rights.ts"
 import { aliveCheckOf, hasLivingAgent } from "../../../state/registry/agents.ts";
 import type { Instance } from "../../../state/registry/model.ts";
 import type { ConsulCall } from "../call.ts";
-import { factsOf } from "../facts.ts";
-import { agentNode, othersOn } from "../lookup.ts";
-import { mustOwnNode } from "../node-rights.ts";
-import { asAgent, asWriterOf } from "../registration.ts";
+import { factsOf } from "../translation/facts.ts";
+import { agentNode, othersOn } from "../services/lookup.ts";
+import { mustOwnNode } from "../access/node-rights.ts";
+import { asAgent, asWriterOf } from "../services/registration.ts";
 
 /** The agent that sends the request. */
 export function senderOf({ exchange }: ConsulCall): { readonly keyDigest: string; readonly address: string } {

@@ -16,12 +16,12 @@ import { checkStatuses, type Check, type Reach } from "../../../state/registry/c
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { nodesPlace, type Instance } from "../../../state/registry/model.ts";
 import { inNamespace, type ConsulCall } from "../call.ts";
-import { serviceShape } from "../definition-schemas.ts";
-import { factsOf } from "../facts.ts";
-import { fields, flagField, lenientBody, textField } from "../fields.ts";
-import { withRepeats } from "../instances.ts";
-import { findOn } from "../lookup.ts";
-import { mustOwnCheck, mustWriteService, ownsNode, reachOf } from "../node-rights.ts";
+import { serviceShape } from "../translation/definition-schemas.ts";
+import { factsOf } from "../translation/facts.ts";
+import { fields, flagField, lenientBody, textField } from "../go-formats/fields.ts";
+import { withRepeats } from "../translation/instances.ts";
+import { findOn } from "../services/lookup.ts";
+import { mustOwnCheck, mustWriteService, ownsNode, reachOf } from "../access/node-rights.ts";
 import {
   asAgent,
   asWriterOf,
@@ -31,8 +31,8 @@ import {
   removeAll,
   updateNode,
   type CheckChanges,
-} from "../registration.ts";
-import { describeService, withStoredWeights } from "../service-definitions.ts";
+} from "../services/registration.ts";
+import { describeService, withStoredWeights } from "../translation/service-definitions.ts";
 import { aliveReport } from "./heartbeats.ts";
 import { asSender, claimedNode } from "./ownership.ts";
 

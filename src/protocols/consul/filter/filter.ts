@@ -4,8 +4,8 @@
  */
 
 import { preview } from "../../../serving/input/invalid.ts";
-import { goFlag } from "../go-values.ts";
-import { goPattern } from "../go-pattern.ts";
+import { goFlag } from "../go-formats/values.ts";
+import { goPattern } from "../go-formats/pattern.ts";
 import type { Shape } from "./selectors.ts";
 import { invalidFilter, parseFilter, type Expression, type Match } from "./syntax.ts";
 

@@ -8,10 +8,10 @@ import { hasLivingAgent } from "../../../state/registry/agents.ts";
 import { isNode, nodesPlace, ownHold, type Instance } from "../../../state/registry/model.ts";
 import type { Caller, ServingCore } from "../../../serving/contract.ts";
 import { serviceResource } from "../../../serving/access/rights.ts";
-import { Directory } from "../directory.ts";
-import { factsOf } from "../facts.ts";
-import { durationMs } from "../go-values.ts";
-import { nodeRecord } from "../lookup.ts";
+import { Directory } from "../services/directory.ts";
+import { factsOf } from "../translation/facts.ts";
+import { durationMs } from "../go-formats/values.ts";
+import { nodeRecord } from "../services/lookup.ts";
 import { parseStored } from "../../../serving/input/json.ts";
 
 const storedData = z.object({
