@@ -8,6 +8,7 @@ import { existsSync } from "node:fs";
 import { foreignCallChecks, wipedCheck } from "../api/diagnosis/cluster.ts";
 import type { ReadinessCheck } from "../api/types.ts";
 import { advertisedUrls, knownHostNames, type Urls } from "../base/config/addresses.ts";
+import { protocolTraits } from "../base/config/gateways.ts";
 import { options, type Config } from "../base/config/options.ts";
 import { readJoinToken, readPeerSecrets } from "../base/config/read-file.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
@@ -187,6 +188,7 @@ export class Member {
       logger: logger.child({ component: "http" }),
       metrics: this.#metrics,
       memberId: config.id,
+      traits: protocolTraits,
       tokens: access.tokens,
       hasRenewalRounds: config.renewalWindowMs > 0,
       tlsOptional: protocolsWithOptionalTls(config),

@@ -75,7 +75,12 @@ export function clusterOperations(
       caller.must("write", serviceResource(key));
       const instance = member.registry.instance(key);
       if (instance !== null)
-        return pollingOf(member, instance, caller.rights.may("read", serviceResource(key)));
+        return pollingOf(
+          member,
+          instance,
+          caller.rights.may("read", serviceResource(key)),
+          caller.core.traits,
+        );
       caller.requireCaughtUp();
       throw new RollcallError(
         "not_registered",

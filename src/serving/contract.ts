@@ -7,6 +7,7 @@ import type { Weakness } from "../api/diagnosis/tolerance.ts";
 import type { MemberSetup, ReadinessCheck } from "../api/types.ts";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import type { RollcallError } from "../base/lib/errors.ts";
+import type { ProtocolTraits } from "../base/lib/protocol-traits.ts";
 import type { AddLogin } from "../state/administration/commands.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { Deadline } from "../state/registry/view.ts";
@@ -183,6 +184,7 @@ export interface Core {
   /** In [0, 1). */
   readonly random: () => number;
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
+  readonly traits: ProtocolTraits;
   /** The clients of this member. The caller keeps them up to date. */
   readonly clients: Clients;
   readonly endingCredentials: EndingCredentials;

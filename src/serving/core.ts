@@ -6,6 +6,7 @@ import { startChecks } from "../api/diagnosis/member.ts";
 import type { AccessToken } from "../base/lib/access-token.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { RollcallError } from "../base/lib/errors.ts";
+import type { ProtocolTraits } from "../base/lib/protocol-traits.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { every } from "../cluster/runtime/wake-ups.ts";
@@ -39,6 +40,7 @@ export interface CoreOptions extends OverloadOptions {
   readonly logger: Logger;
   /** Known before the member runs. */
   readonly memberId: string;
+  readonly traits: ProtocolTraits;
   /** Null or absent: everybody may do everything. */
   readonly tokens?: readonly AccessToken[] | null;
   /** The protocols whose port takes connections with and without TLS. */
@@ -69,13 +71,14 @@ export class MemberCore implements ServingCore {
   readonly metrics: CoreOptions["metrics"];
   readonly random: () => number;
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
+  readonly traits: ProtocolTraits;
   readonly overload: Overload;
   readonly clients: Clients;
   readonly endingCredentials: EndingCredentials;
   readonly requests = new RequestCounts();
   setup: MemberSetup | undefined;
   readonly confirmWeaknesses: () => Promise<readonly Weakness[]>;
-  readonly #tokens = new Tokens(() => this.#running?.member ?? null);
+  readonly #tokens: Tokens;
   readonly #pause = new RecentPause();
   readonly own: Caller;
   readonly #host: CallerHost;
@@ -100,8 +103,10 @@ export class MemberCore implements ServingCore {
       watch: { ...defaultWatchLimits, ...options.watchLimits },
       presence: { ...defaultPresenceLimits, ...options.presenceLimits },
     };
+    this.traits = options.traits;
+    this.#tokens = new Tokens(() => this.#running?.member ?? null, this.traits);
     this.overload = new Overload(options, () => this.#running?.member.writeWaitMs() ?? 0, this.random);
-    this.clients = new Clients(options.tlsOptional ?? []);
+    this.clients = new Clients(this.traits, options.tlsOptional ?? []);
     this.endingCredentials = new EndingCredentials(this.clients, this.#tokens);
     this.#tokens.set(options.tokens ?? null);
     this.#processChecks = options.processChecks ?? (() => []);

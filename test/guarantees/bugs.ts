@@ -58,7 +58,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   leavesForBetter: {
     name: "a member that is behind gives old lists to clients that cannot see their age",
     file: "serving/clients/sending-away.ts",
-    find: "!protocolsWithAge.has(protocol)",
+    find: "!this.#core.traits.of(protocol).reportsStaleness",
     replace: "false",
     caughtBy: "DNS",
     error: /expected 'accepted' to be 'unavailable'/,

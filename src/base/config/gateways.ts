@@ -3,6 +3,7 @@
  * `protocols/NAME/gateway.ts`, which a member loads by this name.
  */
 
+import { ProtocolTraits, type Traits } from "../lib/protocol-traits.ts";
 import {
   headerRegistryList,
   label,
@@ -18,6 +19,8 @@ interface GatewayEntry {
   /** As its users write it. */
   readonly title: string;
   readonly options: Readonly<Record<string, Option<unknown>>>;
+  /** Only those in which it differs from the usual ones. */
+  readonly traits?: Partial<Traits>;
   /** The option that turns it on. Absent: it is always served, at the port of the HTTP API. */
   readonly switchedBy?: string;
   /** If that option is an address: the port that its clients expect, and whether they can show a token. */
@@ -26,7 +29,7 @@ interface GatewayEntry {
 
 /** A gateway with a port of its own, and the option `NAMEListen` for it. `more`: a sentence for the help. */
 function withPort<const Name extends string, Options extends GatewayEntry["options"]>(
-  entry: { readonly name: Name; readonly title: string; readonly options: Options },
+  entry: Pick<GatewayEntry, "title" | "traits"> & { readonly name: Name; readonly options: Options },
   {
     usual,
     hasTokens = true,
@@ -50,6 +53,7 @@ export const gateways = [
     {
       name: "consul",
       title: "Consul",
+      traits: { reportsStaleness: true },
       options: {
         consulDatacenter: label({
           fallback: "dc1",
@@ -62,7 +66,7 @@ export const gateways = [
   withPort({ name: "etcd", title: "etcd", options: {} }, { usual: 2379 }),
   withPort({ name: "zookeeper", title: "ZooKeeper", options: {} }, { usual: 2181 }),
   withPort(
-    { name: "nacos", title: "Nacos", options: {} },
+    { name: "nacos", title: "Nacos", traits: { acceptsTemporarySecrets: true }, options: {} },
     { usual: 8848, more: "Their gRPC uses this port + 1000. " },
   ),
   withPort(
@@ -113,11 +117,19 @@ export const gateways = [
   },
   { name: "eureka", title: "Eureka", options: {} },
   { name: "discovery", title: "discovery", options: {} },
-  { name: "prometheus", title: "Prometheus", options: {} },
+  // It scrapes instances of every status.
+  { name: "prometheus", title: "Prometheus", traits: { callsInstances: false }, options: {} },
   { name: "text", title: "text", options: {} },
 ] as const;
 
 gateways satisfies readonly GatewayEntry[];
+
+/** The traits of all gateways, and of our own API. */
+export const protocolTraits = new ProtocolTraits([
+  ...gateways,
+  // Here a watch of all services may be a dashboard's, and an administrator's temporary secret could make a lasting token.
+  { name: "native", traits: { reportsStaleness: true, wideWatchIsConsumer: false } },
+]);
 
 type Entry = (typeof gateways)[number];
 

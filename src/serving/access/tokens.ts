@@ -12,6 +12,7 @@ import { anonymousName } from "../../base/lib/anonymous.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { linksNamespace } from "../../base/lib/link-marks.ts";
 import { loginEnded, loginPrefix } from "../../base/lib/person.ts";
+import type { ProtocolTraits } from "../../base/lib/protocol-traits.ts";
 import { Anonymous } from "./anonymous.ts";
 import type { Credentials, Identity } from "./identity.ts";
 import { OwnLinks } from "../legacy/own-links.ts";
@@ -45,6 +46,7 @@ type Origin = Pick<IncomingRequest, "protocol" | "address">;
 
 export class Tokens {
   readonly #member: () => Member | null;
+  readonly #traits: ProtocolTraits;
   /** Made at the first use of a stored secret, and dropped with it. */
   readonly #stored = new WeakMap<Token, WeakMap<Secret, Identity>>();
   /** The editions of the stored tokens and of the logins, as `haveChanged` saw them last. */
@@ -69,8 +71,9 @@ export class Tokens {
   #windowEndsMs = 0;
 
   /** `member`: null until it runs. */
-  constructor(member: () => Member | null) {
+  constructor(member: () => Member | null, traits: ProtocolTraits) {
     this.#member = member;
+    this.#traits = traits;
   }
 
   /** The tokens of the file. Null: there is none. */
@@ -300,9 +303,8 @@ export class Tokens {
     return undefined;
   }
 
-  /** In our own API, an administrator's temporary secret could make a lasting token. */
   #withTemporary(value: string, protocol: string): Identity | undefined {
-    if (protocol !== "nacos" || !isSealed(value)) return undefined;
+    if (!isSealed(value) || !this.#traits.of(protocol).acceptsTemporarySecrets) return undefined;
     const digest = this.#temporary.digestIn(value);
     return digest === null ? undefined : this.#withDigest(digest);
   }

@@ -5,6 +5,7 @@
 import { AgedMap } from "../../base/lib/aged-map.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import { joinNames, serviceNameChars } from "../../base/lib/names.ts";
+import type { ProtocolTraits } from "../../base/lib/protocol-traits.ts";
 import type {
   ClientsQuery,
   CredentialUse,
@@ -103,6 +104,7 @@ interface Client extends Activity, Pick<SeenClient, "protocol" | "address" | "to
 
 export class Clients {
   readonly #clients = new AgedMap<string, Client>();
+  readonly #traits: ProtocolTraits;
   readonly #tlsOptional: readonly string[];
   #bytes = 0;
   #memberIds: readonly string[] = [];
@@ -110,7 +112,8 @@ export class Clients {
   #completeSinceMs = performance.now();
 
   /** `tlsOptional`: the protocols whose port takes connections with and without TLS. */
-  constructor(tlsOptional: readonly string[] = []) {
+  constructor(traits: ProtocolTraits, tlsOptional: readonly string[] = []) {
+    this.#traits = traits;
     this.#tlsOptional = tlsOptional;
   }
 
@@ -244,8 +247,8 @@ export class Clients {
       const wide = [...(client.prefixes ?? [])].flatMap(([prefix, use]) =>
         key.startsWith(prefix) ? use : [],
       );
-      // go-micro lists one service and watches all. In our own API, such a watch may be a dashboard's.
-      const watchesAll = protocol !== "native" && wide.some(({ subscriptions }) => subscriptions > 0);
+      const { wideWatchIsConsumer } = this.#traits.of(protocol);
+      const watchesAll = wideWatchIsConsumer && wide.some(({ subscriptions }) => subscriptions > 0);
       for (const use of named === undefined ? wide : [named, ...wide]) {
         const [isByName, isWatching] = [use === named, watchesAll || use.subscriptions > 0];
         for (const poll of [use.byProgram, use.byTool]) {

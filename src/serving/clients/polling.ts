@@ -7,6 +7,7 @@
  */
 
 import type { Json } from "../../api/types.ts";
+import type { ProtocolTraits } from "../../base/lib/protocol-traits.ts";
 import type { ClientsByMember } from "../../cluster/replica/members/clients.ts";
 import type { SeenPoller } from "../../cluster/replica/ports.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
@@ -45,13 +46,14 @@ export async function pollingOf(
   member: RegistryMember,
   instance: Instance,
   mayName: boolean,
+  traits: ProtocolTraits,
 ): Promise<Json<"polling">> {
   const { namespace, service, revision } = instance;
   const byMember = await member.clients({ namespace, service });
   const peers = [...byMember.values()].includes(null) ? (await member.cluster()).peers : [];
   const { registry } = member;
   const nowMs = member.clusterNow();
-  const polling = judgePolling(byMember, {
+  const polling = judgePolling(byMember, traits, {
     revision,
     isInUse: statusOf(instance) === "up",
     ageMs: nowMs - registry.timeOf(revision),
@@ -64,13 +66,18 @@ export async function pollingOf(
 }
 
 /** The state while these members have not been asked. */
-export function notAsked(members: readonly string[]): Json<"polling"> {
+export function notAsked(members: readonly string[], traits: ProtocolTraits): Json<"polling"> {
   const drain = { revision: 0, isInUse: false, ageMs: 0, registryAgeMs: Infinity, longGone: [] };
-  return judgePolling(new Map(members.map((id) => [id, null])), drain);
+  return judgePolling(new Map(members.map((id) => [id, null])), traits, drain);
 }
 
-export function judgePolling(byMember: ClientsByMember, drain: DrainFacts): Json<"polling"> {
+export function judgePolling(
+  byMember: ClientsByMember,
+  traits: ProtocolTraits,
+  drain: DrainFacts,
+): Json<"polling"> {
   const behind = newestReads(byMember)
+    .filter(({ protocol }) => traits.of(protocol).callsInstances)
     .filter((poller) => (poller.revision ?? -1) < drain.revision && !isPushedTo(poller))
     .map((poller) => ({ poller, dueInMs: dueInMs(poller, drain) }))
     .filter(({ poller, dueInMs }) => dueInMs > 0 || poller.idleMs < pollTimes.recentMs)
@@ -104,8 +111,7 @@ export function judgePolling(byMember: ClientsByMember, drain: DrainFacts): Json
 function newestReads(byMember: ClientsByMember): readonly SeenPoller[] {
   const all = [...byMember.values()].flatMap((report) => report?.pollers ?? []);
   const byClient = Map.groupBy(
-    // Prometheus scrapes instances of every status.
-    all.filter(({ protocol }) => protocol !== "prometheus"),
+    all,
     ({ protocol, address, token, isByName, isTool }) =>
       `${protocol} ${address} ${isByName} ${isTool} ${token}`,
   );

@@ -10,9 +10,6 @@ import type { MemberFacts } from "../member.ts";
 import type { Policy } from "../policy.ts";
 import type { Subscriptions } from "../follow/subscriptions.ts";
 
-/** Their responses state their age, and their clients choose how old a response may be. */
-const protocolsWithAge: ReadonlySet<string> = new Set(["native", "consul"]);
-
 /** Connections without a subscription. Each listener adds how it closes them without breaking a request. */
 export class OpenConnections {
   readonly closers: (() => void)[] = [];
@@ -55,7 +52,7 @@ export class SendingAway {
   refuseStaleRead(protocol: string, { shows }: Policy): void {
     const reason = this.#member.downReason();
     if (reason?.isOtherBetter !== true || reason.kind === "cannotForward") return;
-    if (shows !== "nothing" && !protocolsWithAge.has(protocol)) throw refusal(reason);
+    if (shows !== "nothing" && !this.#core.traits.of(protocol).reportsStaleness) throw refusal(reason);
   }
 }
 

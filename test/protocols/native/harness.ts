@@ -6,6 +6,7 @@
 import { request, type IncomingHttpHeaders, type IncomingMessage, type RequestOptions } from "node:http";
 import { connect } from "node:net";
 import { onTestFinished } from "vitest";
+import { protocolTraits } from "../../../src/base/config/gateways.ts";
 import { problem as problemSchema } from "../../../src/api/schemas.ts";
 import { storeEndpoints, endpoints, nativeRoutes, pathsOf } from "../../../src/protocols/native/endpoints.ts";
 import {
@@ -68,6 +69,7 @@ export async function serveNothing(options: ServeOptions = {}): Promise<Served> 
     logger: silentLogger,
     metrics: new Metrics({ member: "n1", version: "0.0.0-test" }),
     memberId: "n1",
+    traits: protocolTraits,
     random: seededRandom(1),
     // The machine that runs the tests may be busy.
     pressureLimits: { lagMs: Number.POSITIVE_INFINITY, waitMs: 1_000 },

@@ -1,6 +1,7 @@
 // Which consumers a drain waits for, from the records of several members. The drain has revision 5.
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { protocolTraits } from "../../../src/base/config/gateways.ts";
 import { clientLimits, Clients, type Requester } from "../../../src/serving/clients/clients.ts";
 import type { ClientsByMember } from "../../../src/serving/member.ts";
 import { judgePolling, type DrainFacts } from "../../../src/serving/clients/polling.ts";
@@ -14,7 +15,7 @@ let n2: Clients;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ["performance"] });
-  [n1, n2] = [new Clients(), new Clients()];
+  [n1, n2] = [new Clients(protocolTraits), new Clients(protocolTraits)];
   pass(3_600);
 });
 afterEach(() => void vi.useRealTimers());
@@ -40,7 +41,7 @@ function polls(requester: Requester, ...gaps: readonly number[]): void {
 function judged(facts: Partial<DrainFacts> = {}, more: ClientsByMember = new Map()) {
   const reports = new Map([["n1", n1.report(web, false)], ["n2", n2.report(web, false)], ...more]);
   const drain = { revision: after, isInUse: false, ageMs: 0, registryAgeMs: Infinity, longGone: [] };
-  return judgePolling(reports, { ...drain, ...facts });
+  return judgePolling(reports, protocolTraits, { ...drain, ...facts });
 }
 
 test("a consumer knows once it has read the drain at any member, and not after a read at one that lags", () => {
@@ -98,6 +99,12 @@ test("a subscriber's first read is no poll, but regular reads beside a subscript
   expect(judged()).toMatchObject({ consumers: [{ protocol: "etcd" }] });
 });
 
+test("in our own API, a watch of all services does not stand for a client that polls", () => {
+  n1.subscribes(client({ protocol: "native" }), { namespace: "default", prefix: "" });
+  polls(client({ protocol: "native" }));
+  expect(judged()).toMatchObject({ allKnow: false, consumers: [{ protocol: "native" }] });
+});
+
 test("a subscriber that has left is not awaited", () => {
   polls(client());
   const end = n1.subscribes(client(), web);
@@ -127,7 +134,7 @@ test.each([
 });
 
 test("a member that has just started is unknown, unless the cluster was empty until then", () => {
-  n2 = new Clients();
+  n2 = new Clients(protocolTraits);
   pass(10);
   expect(judged()).toMatchObject({ allKnow: false, unknownAt: ["n2"], remainingMs: 25_000 });
   expect(judged({ registryAgeMs: 9_000 })).toMatchObject({ allKnow: true });

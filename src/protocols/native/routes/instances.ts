@@ -164,7 +164,7 @@ export const drain: Endpoint = write({
     // A member that has used up the time may hang, and asking it again would delay the response.
     const polling =
       waitingFor.length > 0 && performance.now() >= untilMs - timerSlackMs
-        ? notAsked(waitingFor)
+        ? notAsked(waitingFor, call.caller.core.traits)
         : await pollingAfterDrain(call.caller, keyInPath(call), waitForPolls ? untilMs : 0);
     if (waitingFor.length === 0) return json(200, { revision, propagated: true, polling });
     return json(200, { revision, propagated: false, waitingFor, polling });
