@@ -50,7 +50,8 @@ const kinds = [
 
 export function resultToArray(result: CommandResult): unknown[] {
   if (!result.ok) return ["failure", result.code, result.detail, result.revision];
-  return [result.kind, ...successFields(result)];
+  // A kind that `kinds` lacks could be written but not read, so it does not compile.
+  return [result.kind satisfies (typeof kinds)[number], ...successFields(result)];
 }
 
 function successFields(result: Success): readonly unknown[] {
