@@ -2,7 +2,7 @@
  * A map that knows its oldest entry. Setting a key again makes it the newest.
  *
  * A Map keeps the order too, but cannot find its first entry quickly: `values().next()` walks over everything
- * that was deleted before it. As a queue of 100,000 entries it took 0.3 ms for each.
+ * that was deleted before it. As a queue of 100,000 entries it takes 0.3 ms for each.
  */
 
 interface Entry<Key, Value> {

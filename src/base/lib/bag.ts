@@ -1,7 +1,7 @@
 /**
  * A set of things that come and go with every request, such as writes that wait for a response.
  *
- * A `Set` or `Map` would keep finished requests in memory until the next full garbage collection, which took a sixth of
+ * A `Set` or `Map` would keep finished requests in memory until the next full garbage collection, which costs a sixth of
  * a busy member's throughput. Each has a table, which is replaced when it is full, and V8 keeps a pointer from the old
  * table to the new one. Once V8 treats one of them as long-lived, whatever is put in later counts as used too, with all
  * that it refers to.

@@ -35,7 +35,7 @@ export class TemporarySecrets {
   readonly #known: KnownSecrets;
   /** Made for the first temporary secret after a change of the tokens. */
   #hints = { edition: [] as readonly unknown[], digests: new Map<string, string>() };
-  /** By the digest of a temporary secret. Decrypting one took 50 µs, and clients send it with every request. */
+  /** By the digest of a temporary secret. Decrypting one takes 50 µs, and clients send it with every request. */
   readonly #opened = new Map<string, { readonly digest: string; readonly endsAt: number }>();
 
   constructor(known: KnownSecrets) {
