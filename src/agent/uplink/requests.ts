@@ -1,4 +1,6 @@
-/** Sends the uplink's own requests, and tells a refusal from a failure. `protocols/consul/README.md` lists them. */
+/**
+ * Sends the uplink's own requests, and tells a refusal from a failure. `protocols/consul/agents/README.md` lists them.
+ */
 
 import { agentHeader } from "../../base/lib/agent-protocol.ts";
 import type { Logger } from "../../base/observability/logger.ts";

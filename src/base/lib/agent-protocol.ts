@@ -1,4 +1,4 @@
-/** What `rollcall agent` and the members agree on. `protocols/consul/README.md` describes the requests. */
+/** What `rollcall agent` and the members agree on. `protocols/consul/agents/README.md` describes the requests. */
 
 /** A node is dead after this long without a heartbeat. Consul's gossip takes about 7.4 s. */
 export const agentTtlMs = 6_000;
