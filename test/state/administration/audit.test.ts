@@ -226,3 +226,44 @@ test("deleted configurations and namespaces are recorded", () => {
   }
   expect(trail({ by: "b" })).toEqual(["b configuration.delete default/G/app", "b namespace.delete blue"]);
 });
+
+test("before version 8, a new lease of a key, a key under a lock and an ACL are not recorded", () => {
+  harness = new Harness(7);
+  as("a", lease);
+  as("a", { ...lease, id: "consul/1", atEnd: "release" });
+  as("a", transaction([put("etcd/lasting", "1"), put("etcd/same", "1")]));
+  as("b", transaction([{ kind: "put", name: "etcd/lasting", lease: lease.id }]));
+  as("b", transaction([{ kind: "put", name: "etcd/same" }]));
+  as("a", transaction([put("consul/locked", "1", { lease: "consul/1" })]));
+  as("a", transaction([put("zookeeper/acl/node", "")]));
+  as("a", remove("consul/locked"));
+  as("b", remove("etcd/lasting"));
+  as("a", remove("etcd/same"));
+  expect(trail()).toEqual([
+    "a key.write etcd:lasting",
+    "a key.write etcd:same",
+    "b key.delete etcd:lasting",
+    "a key.delete etcd:same",
+  ]);
+});
+
+test.each([
+  [7, undefined],
+  [8, origin],
+])("at version %i, a write that takes a key from its lock has the origin %j", (version, expected) => {
+  harness = new Harness(version);
+  as("a", lease);
+  as("a", { ...lease, id: "consul/1", atEnd: "release" });
+  as("a", transaction([put("consul/locked", "1", { lease: "consul/1" }), put("consul/lasting", "1")]));
+  const originOf = (name: string) =>
+    originFor(transaction([put(name, "2", { lease: lease.id })]), origin, harness.registry);
+  expect([originOf("consul/locked"), originOf("consul/lasting")]).toEqual([expected, origin]);
+});
+
+test("before version 8, all tokens share one bound, and the oldest entries go (long)", () => {
+  harness = new Harness(7);
+  harness.entry();
+  writeMany("quiet", 10);
+  for (const by of ["a", "b"]) writeMany(by, 3_000);
+  expect(["quiet", "a", "b"].map((by) => trail({ by }).length)).toEqual([0, 2_000, 3_000]);
+});

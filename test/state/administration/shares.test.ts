@@ -156,3 +156,39 @@ test("the leases of a token may take its quota or 16 KiB, and count for no names
   harness.ok(lease("more"), shop);
   expect(harness.fails(lease("most"), shop).code).toBe("storage_full");
 });
+
+test.each([
+  [versionBefore("leaseOwners"), [0, 0]],
+  [versionBefore("everythingCounts"), [1, 0]],
+  [versionBefore("everythingCounts") + 1, [0, 1]],
+])(
+  "at version %i, the tokens shop-old and shop own %j leases after a grant to shop-old",
+  (version, counts) => {
+    harness = new Harness(version);
+    harness.ok(lease("1"), { by: "shop-old" });
+    const { usage } = harness.registry;
+    expect(["shop-old", "shop"].map((name) => usage.share("leases", name).count)).toEqual(counts);
+  },
+);
+
+test("before version 8, one token may hold all leases", () => {
+  harness = new Harness(versionBefore("poolShares"));
+  shrink(keyspaceLimits, { leases: 100 });
+  expect(repeat(101, "shop", (id) => [lease(id)])).toBe(100);
+});
+
+test.each([
+  [versionBefore("everythingCounts"), false],
+  [versionBefore("everythingCounts") + 1, true],
+])("at version %i, a gateway's own key counts for its writer: %s", (version, counts) => {
+  harness = new Harness(version);
+  harness.ok(transaction([put("zookeeper/acl/node", "acl")]), shop);
+  expect(harness.registry.usage.of("token", "shop").bytes > 0).toBe(counts);
+});
+
+test("before version 8, an unchanged registration by another token leaves the instance with its owner", () => {
+  harness = new Harness(versionBefore("everythingCounts"));
+  harness.ok(register("a"), pay);
+  harness.ok(register("a"), shop);
+  expect([...harness.registry.usage.accounts("token")]).toMatchObject([{ name: "pay" }]);
+});

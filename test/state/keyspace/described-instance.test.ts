@@ -244,3 +244,17 @@ test("before version 9 an earlier key does not renew a protected instance, also 
   harness.ok({ kind: "renewLease", id: "l" });
   expect(harness.find(aKey("a")).suspect).toBe(true);
 });
+
+test.each([
+  [versionBefore("severalKeys"), ["keys", "delete", "put"]],
+  [commandVersion, ["keys"]],
+])(
+  "at version %i, a transaction that moves an instance to another key makes the events %j",
+  (version, types) => {
+    const harness = grantLeases(new Harness(version), ["l"]);
+    harness.ok(transaction([announcing("old")]));
+    harness.ok(transaction([removal("old"), announcing("new")]));
+    expect(harness.events.map(({ type }) => type)).toEqual(types);
+    expect([harness.ids(), keysOf(harness)]).toEqual([["a"], ["new="]]);
+  },
+);
