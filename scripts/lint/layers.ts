@@ -32,6 +32,19 @@ const consolePackages = [
   "yaml",
 ];
 
+/** A folder of state/ and its part of state/legacy/ may import each other, and the same other folders. */
+function stateLayers(
+  folder: string,
+  imports: readonly string[],
+  outside: Layer["outside"] = "nothing",
+): Record<string, Layer> {
+  const [current, legacy] = [`state/${folder}`, `state/legacy/${folder}`];
+  return {
+    [current]: { imports: [legacy, ...imports], outside },
+    [legacy]: { imports: [current, ...imports], outside: "nothing" },
+  };
+}
+
 /** From the top to the bottom. */
 export const layers: Readonly<Record<string, Layer>> = {
   "main.ts": { imports: "everything", outside: anything },
@@ -129,15 +142,12 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
   "cluster/raft": { imports: ["base/lib"], outside: "nothing" },
 
-  "state/machine": { imports: ["state", "base/lib"], outside: "nothing" },
-  "state/administration": {
-    imports: ["state/keyspace", "state/registry", "state/common", "base/lib"],
-    outside: "nothing",
-  },
-  "state/keyspace": { imports: ["state/registry", "state/common", "base/lib"], outside: "nothing" },
-  "state/registry": { imports: ["state/common", "base/lib"], outside: "nothing" },
+  ...stateLayers("machine", ["state", "base/lib"]),
+  ...stateLayers("administration", ["state/keyspace", "state/registry", "state/common", "base/lib"]),
+  ...stateLayers("keyspace", ["state/registry", "state/common", "base/lib"]),
+  ...stateLayers("registry", ["state/common", "base/lib"]),
   // For crc32, which is a pure function.
-  "state/common": { imports: ["base/lib"], outside: ["node:zlib"] },
+  ...stateLayers("common", ["base/lib"], ["node:zlib"]),
 
   "api/schemas.ts": { imports: ["api/diagnosis", "base/lib"], outside: ["zod"] },
   "api/types.ts": { imports: ["api/schemas.ts"], outside: ["zod"] },

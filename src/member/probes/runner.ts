@@ -13,7 +13,7 @@ import {
 } from "../../state/registry/checks.ts";
 import type { CheckReport } from "../../state/registry/commands.ts";
 import { mayReturn } from "../../state/registry/data/removed-services.ts";
-import { areFewDown } from "../../state/registry/version-9/protection.ts";
+import { areFewDown } from "../../state/legacy/registry/protection-before-10.ts";
 import { heldIntervalMsMax } from "../../state/registry/waits.ts";
 import type { Clock, Scheduler } from "../../cluster/replica/ports.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";

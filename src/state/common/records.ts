@@ -28,7 +28,7 @@
  * | `trail/<sequence>` | an entry of the audit trail from before version 8 of the commands |
  */
 
-import { FieldHash } from "./field-hash.ts";
+import { FieldHash } from "../legacy/common/hash-before-5.ts";
 import { checksumOf, encodeRecord, RecordTotals, type StateRecord, type Totals } from "./record-format.ts";
 import { isInForce } from "./versions.ts";
 

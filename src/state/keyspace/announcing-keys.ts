@@ -9,7 +9,7 @@ export class AnnouncingKeys {
   readonly #names = new Map<number, string | Set<string>>();
   /**
    * Before the rule `severalKeys`: the only key that counts, for instances that have had several. It is the one that
-   * was written last, and null once that is gone. No record holds this, so machine/sole-key.ts works it out at load.
+   * was written last, and null once that is gone. No record holds this, so `findSoleKeys` works it out at load.
    */
   readonly #sole = new Map<number, string | null>();
 

@@ -19,7 +19,7 @@ import type { NodeWrites, TransactionResult } from "../keyspace/commands.ts";
 import { endsCommand, transactionOf, withFirstPutOnly } from "../keyspace/node-writes.ts";
 import { applyTransaction } from "../keyspace/transaction.ts";
 import { registryLimits } from "../registry/limits.ts";
-import { overdueWaits } from "./due-version-9.ts";
+import { overdueWaits } from "../legacy/machine/due-before-10.ts";
 import { commandFingerprint, KeptResult } from "./idempotency.ts";
 import { applyExpire, applyReleaseHeld, applyRenew } from "./renew-and-expire.ts";
 import type { MachineState } from "./state.ts";

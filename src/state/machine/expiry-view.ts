@@ -28,7 +28,7 @@ import {
 import { isNode, ownHold, type Instance, type ServiceSettings } from "../registry/model.ts";
 import { mayReplace } from "../registry/silence.ts";
 import type { End, Mark } from "./commands.ts";
-import { expiring, holdsInEffect } from "./due-version-9.ts";
+import { expiring, holdsInEffect } from "../legacy/machine/due-before-10.ts";
 import { dueBy, followsKeys, incarnationOf, providersOf, waitOf, type Due, type Stores } from "./due.ts";
 
 export interface Provider extends PeerFacts {

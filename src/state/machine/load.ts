@@ -27,7 +27,7 @@ import { readEvent } from "./event-codec.ts";
 import { EventBlock, SingleEvent, type KeptEvent } from "./event-records.ts";
 import { Originals } from "./originals.ts";
 import { comesAfter, kindOf, numberIn } from "./record-keys.ts";
-import { findSoleKeys } from "./sole-key.ts";
+import { findSoleKeys } from "../legacy/machine/sole-key-before-9.ts";
 import { MachineState } from "./state.ts";
 import { UnknownCommandError } from "./command-codec.ts";
 import { fieldsOf, type StateRecord } from "../common/record-format.ts";

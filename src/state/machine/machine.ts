@@ -31,7 +31,7 @@ import type { StateRecord } from "../common/record-format.ts";
 import type { UsageView } from "../common/usage.ts";
 import type { StateChanges } from "../common/records.ts";
 import { hasChecks } from "../registry/data/service.ts";
-import { confirmationsOfSoleKeys } from "./sole-key.ts";
+import { confirmationsOfSoleKeys } from "../legacy/machine/sole-key-before-9.ts";
 import { MachineState } from "./state.ts";
 import type { KeyQuery, KeysFound, KeyspaceUse, LeaseState } from "../keyspace/view.ts";
 import type {

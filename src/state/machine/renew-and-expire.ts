@@ -18,7 +18,7 @@ import { keepAlive } from "../registry/apply/keep-alive.ts";
 import { endOverride } from "../registry/apply/override.ts";
 import { registryLimits } from "../registry/limits.ts";
 import { Registration } from "../registry/data/registration.ts";
-import { expiring } from "./due-version-9.ts";
+import { expiring } from "../legacy/machine/due-before-10.ts";
 import { dueOf, type Due } from "./due.ts";
 import type { CommandResult, End, Expire, Renew } from "./commands.ts";
 import { isInForce } from "../common/versions.ts";

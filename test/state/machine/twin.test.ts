@@ -67,7 +67,7 @@ function restore(harness: Harness): void {
 
 /**
  * Earlier versions did not store which key of an instance counts. Loading finds it, except in the two cases that
- * machine/sole-key.ts names.
+ * legacy/machine/sole-key-before-9.ts names.
  */
 function isAllInRecords(machine: Machine): boolean {
   if (isInForce("severalKeys", machine)) return true;

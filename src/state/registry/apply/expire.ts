@@ -6,7 +6,7 @@ import { isInForce } from "../../common/versions.ts";
 import { countExpiry } from "../data/expiry-window.ts";
 import type { Registration } from "../data/registration.ts";
 import type { RegistryState } from "../data/registry-state.ts";
-import { protect, protectedUntil } from "../version-9/protection.ts";
+import { protect, protectedUntil } from "../../legacy/registry/protection-before-10.ts";
 import { leaseWait } from "../waits.ts";
 import { endProtectionOfOne, removeInstance, type Context } from "./change.ts";
 import { removeDeregistered } from "./deregister.ts";

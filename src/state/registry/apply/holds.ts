@@ -4,8 +4,8 @@ import type { ChangeHolds, NoteTrouble, RegistryResult } from "../commands.ts";
 import type { Wait } from "../data/holds.ts";
 import type { Registration } from "../data/registration.ts";
 import { ownHold, type Hold } from "../model.ts";
-import { beginOrContinue } from "../version-9/holds.ts";
-import { endProtection } from "../version-9/twins.ts";
+import { beginOrContinue } from "../../legacy/registry/holds-before-10.ts";
+import { endProtection } from "../../legacy/registry/twins-before-10.ts";
 import { changeInstance, heldNote, type Context } from "./change.ts";
 
 export function applyNoteTrouble(

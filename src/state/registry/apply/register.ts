@@ -28,7 +28,7 @@ import { Registration } from "../data/registration.ts";
 import { announceAdded, firstInstance, type Context } from "./change.ts";
 import { areSameChecks, checksFor, restartChecks } from "./checks.ts";
 import { inheritsAbandonedCheck, noteArrival } from "./dead-machines.ts";
-import { releaseTwins } from "../version-9/twins.ts";
+import { releaseTwins } from "../../legacy/registry/twins-before-10.ts";
 import { changeAlive, keepAlive } from "./keep-alive.ts";
 import { checkRevision } from "./preconditions.ts";
 import { isInForce } from "../../common/versions.ts";

@@ -10,7 +10,7 @@ const troubleLimits = { keptMs: 600_000, spans: 1_024 } as const;
 
 export type TroubleSpan = Trouble & Span;
 
-/** Only `version-9/` reads the last two fields. */
+/** Only `state/legacy/` reads the last two fields. */
 export interface StoredTrouble extends TroubleSpan {
   /** For how long the trouble was seen, without the calm times in between. */
   readonly lastedMs: number;

@@ -1,11 +1,11 @@
 /** Before the rule `leaderDecides`: how a registration or an operator ended what the state machine had kept. */
 
 import { isInForce } from "../../common/versions.ts";
-import type { Context } from "../apply/change.ts";
-import { setDeadlines } from "../apply/checks.ts";
-import { replacedByTwin, type Registration } from "../data/registration.ts";
-import type { Service } from "../data/service.ts";
-import { holdLimits, mayKeepAny } from "./holds.ts";
+import type { Context } from "../../registry/apply/change.ts";
+import { setDeadlines } from "../../registry/apply/checks.ts";
+import { replacedByTwin, type Registration } from "../../registry/data/registration.ts";
+import type { Service } from "../../registry/data/service.ts";
+import { holdLimits, mayKeepAny } from "./holds-before-10.ts";
 
 /**
  * A provider that has given up its lease returns under a new id. Nothing keeps its earlier instance beyond its deadline.

@@ -4,9 +4,9 @@
  */
 
 import type { HoldCause } from "../../../base/lib/hold-causes.ts";
-import type { Trouble } from "../commands.ts";
-import type { Holds, StoredTrouble, Wait } from "../data/holds.ts";
-import type { ServiceSettings } from "../model.ts";
+import type { Trouble } from "../../registry/commands.ts";
+import type { Holds, StoredTrouble, Wait } from "../../registry/data/holds.ts";
+import type { ServiceSettings } from "../../registry/model.ts";
 
 /** Part of the state machine: changing one takes a rule. */
 export const holdLimits = {

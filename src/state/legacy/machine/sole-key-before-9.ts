@@ -6,12 +6,12 @@
  * expired while protection kept the instance, and `isLeftBehind` does not show it.
  */
 
-import { isInForce } from "../common/versions.ts";
-import type { Transaction } from "../keyspace/commands.ts";
-import type { Branch } from "../keyspace/model.ts";
-import type { StoredKey } from "../keyspace/stored-key.ts";
-import { Registration } from "../registry/data/registration.ts";
-import type { MachineState } from "./state.ts";
+import { isInForce } from "../../common/versions.ts";
+import type { Transaction } from "../../keyspace/commands.ts";
+import type { Branch } from "../../keyspace/model.ts";
+import type { StoredKey } from "../../keyspace/stored-key.ts";
+import { Registration } from "../../registry/data/registration.ts";
+import type { MachineState } from "../../machine/state.ts";
 
 /** After everything else is loaded. */
 export function* findSoleKeys(state: MachineState): Generator<undefined> {

@@ -1,11 +1,19 @@
 /** Before the rule `leaderDecides`, the state machine asked the holds about each deadline that had passed. */
 
-import { holdCauses } from "../../base/lib/hold-causes.ts";
-import type { HoldInEffect, StoredTrouble, Wait } from "../registry/data/holds.ts";
-import { never, Registration, replacedByTwin } from "../registry/data/registration.ts";
-import { defaultServiceSettings } from "../registry/model.ts";
-import { keptUntil, latestEndOf, mayKeepAny } from "../registry/version-9/holds.ts";
-import { firstDue, followsKeys, leaseDue, providersOf, waitOf, type Due, type Stores } from "./due.ts";
+import { holdCauses } from "../../../base/lib/hold-causes.ts";
+import type { HoldInEffect, StoredTrouble, Wait } from "../../registry/data/holds.ts";
+import { never, Registration, replacedByTwin } from "../../registry/data/registration.ts";
+import { defaultServiceSettings } from "../../registry/model.ts";
+import { keptUntil, latestEndOf, mayKeepAny } from "../registry/holds-before-10.ts";
+import {
+  firstDue,
+  followsKeys,
+  leaseDue,
+  providersOf,
+  waitOf,
+  type Due,
+  type Stores,
+} from "../../machine/due.ts";
 
 /** What is due and not held. The caller acts on each before it takes the next. */
 export function* expiring(stores: Stores, now: number): Generator<Due, undefined> {

@@ -3,7 +3,7 @@
  * no later version compare it, so it is computed until all of them are upgraded.
  */
 
-import { type Fingerprint, fingerprint, FingerprintSum } from "./hash.ts";
+import { type Fingerprint, fingerprint, FingerprintSum } from "../../common/hash.ts";
 
 interface HashedRecord {
   /** Null if it is gone. */

@@ -1,15 +1,15 @@
 /** Mass-expiry protection as the state machine decided it before the rule `leaderDecides`. */
 
 import { isInForce } from "../../common/versions.ts";
-import { changeService, type Context } from "../apply/change.ts";
-import { suspect } from "../apply/keep-alive.ts";
-import { currentWindow, mostDown } from "../data/expiry-window.ts";
-import type { Wait } from "../data/holds.ts";
-import { replacedByTwin, type Registration } from "../data/registration.ts";
-import type { RegistryState } from "../data/registry-state.ts";
-import type { Service } from "../data/service.ts";
-import type { ServiceSettings } from "../model.ts";
-import type { InstanceCounts } from "../view.ts";
+import { changeService, type Context } from "../../registry/apply/change.ts";
+import { suspect } from "../../registry/apply/keep-alive.ts";
+import { currentWindow, mostDown } from "../../registry/data/expiry-window.ts";
+import type { Wait } from "../../registry/data/holds.ts";
+import { replacedByTwin, type Registration } from "../../registry/data/registration.ts";
+import type { RegistryState } from "../../registry/data/registry-state.ts";
+import type { Service } from "../../registry/data/service.ts";
+import type { ServiceSettings } from "../../registry/model.ts";
+import type { InstanceCounts } from "../../registry/view.ts";
 
 /** Null if the instance may expire now, which is then counted. */
 export function protectedUntil(
