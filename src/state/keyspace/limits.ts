@@ -1,4 +1,5 @@
 import { isInForce } from "../common/versions.ts";
+import { narrowLimits } from "../legacy/keyspace/limits-before-4.ts";
 
 /** All limits of the keyspace. They are part of the state machine: changing one raises commandVersion. */
 export const keyspaceLimits = {
@@ -37,13 +38,7 @@ export const keyspaceLimits = {
 
 export type KeyspaceLimits = Readonly<Record<keyof typeof keyspaceLimits, number>>;
 
-const limitsBefore4: KeyspaceLimits = {
-  ...keyspaceLimits,
-  keyNameBytes: 4_096,
-  operationsPerTransaction: 1_000,
-  leases: 100_000,
-  leaseTtlMsMax: 86_400_000,
-};
+const limitsBefore4: KeyspaceLimits = { ...keyspaceLimits, ...narrowLimits };
 
 /** The limits while this version of the commands is in force. */
 export function keyspaceLimitsOf(commandVersion: number): KeyspaceLimits {

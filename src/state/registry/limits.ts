@@ -1,4 +1,5 @@
 import { isInForce } from "../common/versions.ts";
+import { narrowLimits } from "../legacy/registry/limits-before-4.ts";
 
 /** All limits of the registry. They are part of the state machine: changing one raises commandVersion. */
 export const registryLimits = {
@@ -89,15 +90,7 @@ export const registryLimits = {
 
 export type RegistryLimits = Readonly<Record<keyof typeof registryLimits, number>>;
 
-const limitsBefore4: RegistryLimits = {
-  ...registryLimits,
-  tags: 64,
-  tagChars: 128,
-  metadataPairs: 64,
-  metadataKeyChars: 128,
-  metadataValueChars: 1024,
-  weightMax: 10_000,
-};
+const limitsBefore4: RegistryLimits = { ...registryLimits, ...narrowLimits };
 
 /** The limits while this version of the commands is in force. */
 export function limitsOf(commandVersion: number): RegistryLimits {
