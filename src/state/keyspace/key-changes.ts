@@ -6,14 +6,7 @@
  */
 
 import { failure, type Failure } from "../common/failure.ts";
-import {
-  announce,
-  followRemainingKeys,
-  instanceOf,
-  registerDescribed,
-  removeDescribed,
-  renewKeyLease,
-} from "./described-instance.ts";
+import { announce, followRemainingKeys, instanceOf, renewKeyLease } from "./described-instance.ts";
 import { bytesOf, holderOf, type Keyspace, type KeyspaceContext } from "./keyspace.ts";
 import { keyspaceLimits } from "./limits.ts";
 import { keyRoots, type DescribedInstance, type Key } from "./model.ts";
@@ -22,6 +15,7 @@ import { isUserKey } from "./user-keys.ts";
 import { bytesOfInstance, growthBy } from "../registry/size.ts";
 import { isInForce } from "../common/versions.ts";
 import type { Growth } from "../common/quotas.ts";
+import { changeInstancesBefore9 } from "../legacy/keyspace/instances-before-9.ts";
 
 interface Change {
   readonly before: StoredKey | null;
@@ -161,11 +155,9 @@ export class KeyChanges {
     if (changes.length === 0) return;
     const event = { type: "keys", revision: state.nextRevision(), changes } as const;
     events.push(event);
-    if (isInForce("severalKeys", state.counters)) return this.#changeInstances(changes);
-    for (const change of changes) {
-      this.#changeInstanceOfSoleKey(change);
-      this.#keyspace.noteChange(change);
-    }
+    if (!isInForce("severalKeys", state.counters))
+      return changeInstancesBefore9(this.#context, changes, this.#described);
+    this.#changeInstances(changes);
   }
 
   /** Removals come last, so that an instance stays when a transaction moves it to another key. */
@@ -179,16 +171,6 @@ export class KeyChanges {
     }
     for (const registration of former)
       if (registration !== null) followRemainingKeys(this.#context, registration);
-  }
-
-  /** Before the rule `severalKeys`. */
-  #changeInstanceOfSoleKey({ before, after }: Change): void {
-    const described = after && this.#described.get(after.name);
-    const granted = described && this.#keyspace.lease(after.lease);
-    if (granted) after.announce(registerDescribed(this.#context, described, granted.lease));
-    if (before === null || before.incarnation === after?.incarnation) return;
-    const former = instanceOf(this.#context, before);
-    if (former !== null) removeDescribed(this.#context, former);
   }
 
   undo(): void {
