@@ -74,8 +74,9 @@ export class KeyChanges {
     const { state, envelope } = this.#context;
     if (value === present?.value) return present.owner;
     if (isUserKey(name)) return state.ownerFor(envelope);
+    if (!isInForce("everythingCounts", state.counters)) return null;
     // Members keep a few records of bounded size for all tokens together.
-    if (!isInForce("everythingCounts", state.counters) || name.startsWith(keyRoots.members)) return null;
+    if (name.startsWith(keyRoots.members)) return null;
     // Every token that creates a child in ZooKeeper writes the parent's counter, which has no value.
     return present !== null && value.length === 0 ? present.owner : state.ownerFor(envelope);
   }

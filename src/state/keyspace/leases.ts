@@ -4,17 +4,16 @@ import { bytesOfLease, type KeyspaceContext } from "./keyspace.ts";
 import type { KeyspaceResult, GrantLease, RenewLease, RevokeLease } from "./commands.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { isInForce } from "../common/versions.ts";
+import { leaseOwnerBefore8 } from "../legacy/keyspace/leases-before-8.ts";
 import { isWhole } from "../registry/declaration.ts";
 import { renewKeyLease } from "./described-instance.ts";
 import { KeyChanges } from "./key-changes.ts";
 import { KeyLease } from "./key-lease.ts";
 import { keyspaceLimits, keyspaceLimitsOf } from "./limits.ts";
 
-export function applyGrantLease(
-  context: KeyspaceContext,
-  { id, ttlMs, atEnd, data }: GrantLease,
-): KeyspaceResult {
+export function applyGrantLease(context: KeyspaceContext, command: GrantLease): KeyspaceResult {
   const { state, keyspace, envelope } = context;
+  const { id, ttlMs, data } = command;
   const limits = keyspaceLimitsOf(state.counters.commandVersion);
   const { leaseTtlMsMin, leaseTtlMsMax, leaseIdBytes, leaseDataBytes } = limits;
   if (!isWhole(ttlMs, leaseTtlMsMin, leaseTtlMsMax))
@@ -31,9 +30,18 @@ export function applyGrantLease(
     return failure("conflict", `the lease ${JSON.stringify(id)} exists already`);
   if (keyspace.leaseCount >= limits.leases)
     return failure("storage_full", `there are ${limits.leases} leases already; revoke some, or let them end`);
-  const owner = leaseOwner(context);
+  if (!isInForce("everythingCounts", state.counters))
+    return addLease(context, command, leaseOwnerBefore8(context));
+  const owner = state.ownerFor(envelope);
   const refused = owner === null ? null : ownerFault(context, owner, bytesOfLease({ id, data }));
-  if (refused !== null) return refused;
+  return refused ?? addLease(context, command, owner);
+}
+
+function addLease(
+  { state, keyspace, envelope }: KeyspaceContext,
+  { id, ttlMs, atEnd, data }: GrantLease,
+  owner: string | null,
+): KeyspaceResult {
   state.counters.keyLeases += 1;
   const lease = new KeyLease(
     { id, ttlMs, atEnd, data: new Uint8Array(data) },
@@ -46,21 +54,16 @@ export function applyGrantLease(
   return { ok: true, kind: "grantLease", revision: state.counters.revision };
 }
 
-function leaseOwner({ state, envelope }: KeyspaceContext): string | null {
-  if (isInForce("everythingCounts", state.counters)) return state.ownerFor(envelope);
-  return isInForce("leaseOwners", state.counters) ? envelope.by : null;
-}
-
 /** Why the token may not have one more lease of this size; null if it may. */
 function ownerFault({ state, keyspace }: KeyspaceContext, owner: string, bytes: number): Failure | null {
   const { leases, leasesPerFreeLease } = keyspaceLimits;
   const { count } = state.usage.share("leases", owner);
-  if (isInForce("poolShares", state.counters) && count >= leasesPerFreeLease * (leases - keyspace.leaseCount))
+  if (count >= leasesPerFreeLease * (leases - keyspace.leaseCount))
     return failure(
       "storage_full",
       `the token ${owner} holds ${count} of the ${leases} leases and sessions, and the rest is kept for other tokens; revoke some, or let them end`,
     );
-  return isInForce("everythingCounts", state.counters) ? state.quotas.leaseFault(owner, bytes) : null;
+  return state.quotas.leaseFault(owner, bytes);
 }
 
 /** A renewal by name. Most renewals go by `incarnation`, together with those of instances. */

@@ -61,8 +61,9 @@ export function applyRegister(context: Context, command: Register): RegistryResu
 
 /** A program that got another token repeats its registration unchanged. Nothing visible changes. */
 function takeOver({ state, envelope }: Context, present: Registration): void {
+  if (!isInForce("everythingCounts", state.counters)) return;
   const owner = state.ownerFor(envelope);
-  if (owner === null || owner === present.owner || !isInForce("everythingCounts", state.counters)) return;
+  if (owner === null || owner === present.owner) return;
   state.catalog.serviceOf(present.instance).changeOwner(present, owner);
   state.changed.put(present);
 }
