@@ -5,6 +5,7 @@ import { anonymousName } from "../../base/lib/anonymous.ts";
 import { kindOfAction } from "../../base/lib/audit.ts";
 import type { ChangedRecords } from "../common/records.ts";
 import { isInForce } from "../common/versions.ts";
+import { crowdedQueueBefore8 } from "../legacy/administration/audit-before-8.ts";
 import { AuditBlock, SingleAuditEntry, type AuditRecord } from "./audit-records.ts";
 import type { Origin, Sender } from "../common/shared-state.ts";
 import { administrationLimits } from "./commands.ts";
@@ -39,7 +40,6 @@ export class AuditTrail {
   }
 
   add(sender: Sender, origin: Origin, action: Action): AuditEntry {
-    const isByToken = isInForce("auditByToken", this.#changed);
     const entry = {
       sequence: this.#sequence + 1,
       at: sender.at,
@@ -55,17 +55,22 @@ export class AuditTrail {
       ...(origin.person !== undefined && { person: origin.person }),
     };
     const repeatKey = repeatKeyOf(entry);
-    const earlier = isByToken ? this.#repeatable.get(repeatKey ?? "") : undefined;
+    if (!isInForce("auditByToken", this.#changed)) return this.#append(entry, repeatKey, crowdedQueueBefore8);
+    const earlier = this.#repeatable.get(repeatKey ?? "");
     if (earlier !== undefined) {
       entry.count += earlier.entry.count;
       entry.firstAt = earlier.entry.firstAt;
       this.#remove(earlier);
     }
+    return this.#append(entry, repeatKey, crowdedQueue);
+  }
+
+  #append(entry: AuditEntry, repeatKey: string | null, findCrowded: typeof crowdedQueue): AuditEntry {
     const record = this.#recordFor(entry);
     record.entries.push(entry);
     this.#changed.put(record);
     this.#keep({ entry, record, repeatKey });
-    const crowded = crowdedQueue(this.#poolOf(entry), entry.by, isByToken);
+    const crowded = findCrowded(this.#poolOf(entry), entry.by);
     if (crowded !== null) this.#remove(crowded.oldest()!);
     return entry;
   }
@@ -132,15 +137,15 @@ function repeatKeyOf({ by, person, address, action, subject, detail }: AuditEntr
 }
 
 /** The queue that must drop an entry, after `by` has added one. The choice does not depend on the order of the map. */
-function crowdedQueue({ size, byToken }: Pool, by: string | null, isByToken: boolean): Queue | null {
+function crowdedQueue({ size, byToken }: Pool, by: string | null): Queue | null {
   const { auditEntries, auditEntriesOfAll } = administrationLimits;
   const own = byToken.get(by)!;
-  if (isByToken && own.size > auditEntries) return own;
-  if (size <= (isByToken ? auditEntriesOfAll : auditEntries)) return null;
+  if (own.size > auditEntries) return own;
+  if (size <= auditEntriesOfAll) return null;
   const isOlder = (left: Queue, right: Queue): boolean =>
     left.oldest()!.entry.sequence < right.oldest()!.entry.sequence;
   const goesFirst = (left: Queue, right: Queue): boolean =>
-    isByToken && left.size !== right.size ? left.size > right.size : isOlder(left, right);
+    left.size !== right.size ? left.size > right.size : isOlder(left, right);
   return byToken.values().reduce((first, queue) => (goesFirst(queue, first) ? queue : first));
 }
 

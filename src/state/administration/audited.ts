@@ -12,6 +12,7 @@ import { keyRoots, type Key, type KeyChange, type Operation, type Lease } from "
 import { StoredKey } from "../keyspace/stored-key.ts";
 import { isUserKey, namespaceOfKey, shownKey } from "../keyspace/user-keys.ts";
 import type { KeyspaceView } from "../keyspace/view.ts";
+import { isAuditedBefore8, isPersistentBefore8 } from "../legacy/administration/audit-before-8.ts";
 import { selectorOf, type Grant } from "../../base/lib/access-token.ts";
 import type { AuditAction } from "../../base/lib/audit.ts";
 import { joinNames } from "../../base/lib/names.ts";
@@ -60,9 +61,9 @@ export function mayBeAudited(operation: Operation, stored: Stored & Pick<Keyspac
   if (!isUserKey(operation.name)) return recordOf(operation.name) !== undefined;
   if (operation.kind === "delete") return true;
   const present = stored.key(operation.name);
-  return (
-    isPersistent(present, stored) || stored.atEndOf(operation.lease ?? present?.lease ?? "") !== "delete"
-  );
+  if (stored.atEndOf(operation.lease ?? present?.lease ?? "") !== "delete") return true;
+  if (!isInForce("auditByToken", stored)) return isPersistentBefore8(present);
+  return isPersistent(present, stored);
 }
 
 /** `owner`: the owner of what the sender stores. */
@@ -71,16 +72,7 @@ export function actionsOnKeys(
   owner: string | null,
   stored: Stored,
 ): readonly Action[] {
-  const { user = [], others = [] } = Object.groupBy(changes, (change) =>
-    isUserKey(nameOf(change)) ? "user" : "others",
-  );
-  const found = user
-    .filter((change) => isAudited(change, owner, stored))
-    .map((change): Found => {
-      const kind = namespaceOfKey(nameOf(change)) === null ? "key" : "configuration";
-      return [`${kind}.${change.after === null ? "delete" : "write"}`, subjectOf(nameOf(change))];
-    });
-  if (isInForce("auditByToken", stored)) found.push(...foundInRecords(others, user));
+  const found = foundIn(changes, owner, stored);
   if (found.length <= 1) return found.map(([action, subject]) => ({ action, subject, detail: "" }));
   return [...Map.groupBy(found, ([action]) => action)].flatMap(([action, alike]) => {
     const subjects = alike.map(([, subject]) => subject);
@@ -91,6 +83,21 @@ export function actionsOnKeys(
 }
 
 type Found = readonly [action: AuditAction, subject: string];
+
+function foundIn(changes: readonly KeyChange[], owner: string | null, stored: Stored): readonly Found[] {
+  const { user = [], others = [] } = Object.groupBy(changes, (change) =>
+    isUserKey(nameOf(change)) ? "user" : "others",
+  );
+  if (!isInForce("auditByToken", stored))
+    return user.filter((change) => isAuditedBefore8(change, owner)).map(foundInUserKey);
+  const audited = user.filter((change) => isAudited(change, owner, stored));
+  return [...audited.map(foundInUserKey), ...foundInRecords(others, user)];
+}
+
+function foundInUserKey(change: KeyChange): Found {
+  const kind = namespaceOfKey(nameOf(change)) === null ? "key" : "configuration";
+  return [`${kind}.${change.after === null ? "delete" : "write"}`, subjectOf(nameOf(change))];
+}
 
 /** A record that changes together with its key needs no entry of its own, such as the ACL of a new node. */
 function foundInRecords(changes: readonly KeyChange[], ofUserKeys: readonly KeyChange[]): readonly Found[] {
@@ -117,15 +124,14 @@ function isAudited({ before, after }: KeyChange, owner: string | null, stored: S
   if (after === null) return was || (before instanceof StoredKey && before.owner !== owner);
   // From now on the key can vanish without a request, or it no longer ends with its lease.
   const changesKind = was ? !is : is && stored.atEndOf(before?.lease ?? "") === "delete";
-  if (changesKind && isInForce("auditByToken", stored)) return true;
+  if (changesKind) return true;
   // The end of a lease that releases its keys keeps their values.
   return (was || is) && after.value !== before?.value;
 }
 
 /** Also a key under a lock of Consul, which stays when its session ends. */
 function isPersistent(key: Key | null, stored: Stored): boolean {
-  if (key === null || key.lease === "") return key !== null;
-  return isInForce("auditByToken", stored) && stored.atEndOf(key.lease) === "release";
+  return key !== null && (key.lease === "" || stored.atEndOf(key.lease) === "release");
 }
 
 function subjectOf(name: string): string {

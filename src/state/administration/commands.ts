@@ -27,7 +27,7 @@ export const administrationLimits = {
   quotas: 20_000,
   /** The limit for each kind of entry and each token. Written and deleted keys are two kinds. */
   auditEntries: 5_000,
-  /** The limit for each kind and all tokens together. Before the rule `auditByToken`, that was `auditEntries`. */
+  /** The limit for each kind and all tokens together. */
   auditEntriesOfAll: 10_000,
   auditTextChars: 512,
   /** A command that writes or deletes more keys gets one entry for all of them. */
