@@ -1,7 +1,7 @@
 /** The `expire` commands that a leader would propose, for tests without Raft. */
 
 import { awaitedMs } from "../../src/cluster/replica/expiry/recent-breaks.ts";
-import { evaluate } from "../../src/cluster/replica/expiry/rule.ts";
+import { evaluate } from "../../src/cluster/replica/expiry/evaluation.ts";
 import { mix } from "../../src/state/common/record-format.ts";
 import { isInForce } from "../../src/state/common/versions.ts";
 import type { Expire } from "../../src/state/machine/commands.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { LostTime } from "../../../src/cluster/replica/expiry/lost-time.ts";
-import { evaluate } from "../../../src/cluster/replica/expiry/rule.ts";
+import { evaluate } from "../../../src/cluster/replica/expiry/evaluation.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import type { Trouble } from "../../../src/state/registry/commands.ts";
 import { statusOf, type ServiceSettings } from "../../../src/state/registry/model.ts";

@@ -412,8 +412,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "the end of a hold also ends the next one",
     file: "cluster/replica/expiry/rule.ts",
-    find: `silence.missedAt <= this.#view.endedAt`,
-    replace: `silence.heardAt <= this.#view.endedAt + 60_000`,
+    find: `silence.missedAt <= view.endedAt`,
+    replace: `silence.heardAt <= view.endedAt + 60_000`,
     unitTest: {
       file: "test/cluster/replica/ordinary-days.test.ts",
       only: "ended the holds: etcd",
@@ -434,8 +434,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "one namespace holds another's dead",
     file: "cluster/replica/expiry/rule.ts",
-    find: `this.#census.ofNamespace(instance.namespace, silence);\n    // The next`,
-    replace: `this.#census.ofNamespace("staging", silence);\n    // The next`,
+    find: `census.ofNamespace(instance.namespace, silence);\n    // The next`,
+    replace: `census.ofNamespace("staging", silence);\n    // The next`,
     unitTest: {
       file: "test/cluster/replica/ordinary-days.test.ts",
       only: "only another namespace.*etcd",
@@ -521,7 +521,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a held provider keeps its lock",
-    file: "cluster/replica/expiry/rule.ts",
+    file: "cluster/replica/expiry/evaluation.ts",
     find: `mayHaveLocks = hasLocks ||`,
     replace: `mayHaveLocks = false ||`,
     unitTest: {

@@ -16,9 +16,9 @@ import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import { LeaderProposal } from "../writes/leader-proposal.ts";
 import type { Proposals } from "../writes/proposals.ts";
+import { evaluate, type Evaluation } from "./evaluation.ts";
 import type { OwnTrouble } from "./own-trouble.ts";
 import { RecentBreaks } from "./recent-breaks.ts";
-import { evaluate, type Evaluation } from "./rule.ts";
 
 /** How often lasting trouble is written to the log. */
 const noteEveryMs = 1_000;
