@@ -5,7 +5,7 @@ import { basename } from "node:path";
 import { expect, test } from "vitest";
 import { renderManual, renderPage } from "../../scripts/lib/manual.ts";
 import { manualAddress } from "../../src/base/lib/manual.ts";
-import { presentAddress } from "../../src/console/moved-sections.ts";
+import { presentAddress } from "../../src/console/manual/moved-sections.ts";
 import { needsCommits } from "../support/needs.ts";
 import { releases, releasesSince } from "./releases.ts";
 

@@ -4,7 +4,7 @@ import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { languageOf, manualAddress, type Manual, type ManualPage as Page } from "../../base/lib/manual.ts";
 import type { App } from "../app.ts";
 import { findSections, sectionsOf } from "../manual/manual-search.ts";
-import { presentAddress } from "../moved-sections.ts";
+import { presentAddress } from "../manual/moved-sections.ts";
 
 /** Kept, so that the way back finds the page at its full height. */
 let loaded: Manual | null = null;
