@@ -51,6 +51,10 @@ test("an operator who follows the guide keeps an instance through restarts, a lo
   await site.follow([...blocksOf("backups.md", "## Make"), ...blocksOf("backups.md", "## Scheduled")]);
   await restart();
   await expect.poll(() => site.run("rollcall inspect /var/backups/rollcall/n2-*.backup", "n2")).not.toBe("");
+  expect(
+    await site.run("rollcall restore /var/backups/rollcall/n2-*.backup --data again --id n1", "n2"),
+  ).toContain("Restored");
+  expect(await site.run("rollcall usage")).toContain("cart");
   await site.run("rollcall register later l1 --host 10.0.0.8 --port 80 --ttl 1h");
   const restore = blocksOf("backups.md", "## Restore");
   await site.follow([...restore, ...blocksOf("backups.md", "## Encrypt")]);

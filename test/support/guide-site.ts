@@ -44,6 +44,7 @@ export function blocksOf(page: string, heading = ""): readonly Block[] {
   const whole = readFileSync(join(root, "src/manual", page), "utf8");
   const text = heading === "" ? whole : whole.split(/^(?=## )/m).find((part) => part.startsWith(heading))!;
   const pattern = /^( *)```(sh|json) ?([^\n]*)\n(.*?)^\1```$(?:\n\n\1```text\n(.*?)^\1```$)?/gms;
+  expect(text.match(/^ *```(?!sh\b|json\b|text$)\S+/gm), `other blocks in ${page}`).toBeNull();
   return Array.from(text.matchAll(pattern), ([, , language = "", words = "", body = "", shown = ""]) => ({
     language,
     words: words.split(" "),
@@ -149,7 +150,7 @@ export class GuideSite {
 
   #withPathsOf(id: string, text: string): string {
     return text
-      .replaceAll(/(?<=[ "])\/(?=etc|var)/g, `${join(this.#folder, id)}/`)
+      .replaceAll(/(?<![\w.}/-])\/(?=etc|var)/g, `${join(this.#folder, id)}/`)
       .replaceAll("/opt/rollcall/", root);
   }
 
@@ -166,7 +167,8 @@ export class GuideSite {
       sudo: 'exec "$@"',
       ssh: 'MACHINE=${1%%.*} exec "${@:2}"',
       scp: `to=\${*: -1}; cp "\${@:1:$#-1}" ${this.#folder}/\${to%%.*}/home`,
-      systemctl: `${real("curl")} -fsS http://127.0.0.1:${systemdPort}/$MACHINE/$1`,
+      systemctl: `[[ "$*" =~ ^(start|stop|restart|(enable|disable)\\ --now)\\ rollcall$ ]] || exit 1
+        ${real("curl")} -fsS http://127.0.0.1:${systemdPort}/$MACHINE/$1`,
       install: `all="$*"; exec ${real("install")} \${all/-o rollcall/}`,
       useradd: "",
       chown: 'test -e "${*: -1}"',

@@ -36,7 +36,7 @@ const moved: Readonly<Record<string, string>> = {
   "consul/the-members-health": "consul/services-in-other-protocols",
   "deployment/1-create-the-certificate-and-the-first-token":
     "containers/1-create-the-certificate-and-the-first-token",
-  "deployment/2-start-the-members": "deployment/4-start-the-members",
+  "deployment/2-start-the-members": "containers/2-start-the-members",
   "deployment/3-connect-a-spring-program-with-consul": "frameworks/spring-with-consul-tls-and-a-token",
   "deployment/4-connect-a-nacos-program": "frameworks/spring-with-nacos-tls-and-a-token",
   "deployment/a-secured-cluster-in-containers": "containers/a-secured-cluster-in-containers",
