@@ -43,7 +43,7 @@ import type { Slot } from "./overload/slot.ts";
 import { timeouts } from "./limits.ts";
 import { originOf, type Identity, type CallerIdentity } from "./access/identity.ts";
 import { accessTokenOf, type Tokens } from "./access/tokens.ts";
-import { errorOfFailure, unlessKeys, type Retries } from "./writes/update.ts";
+import { errorOfFailure, withConditions, type Retries } from "./writes/update.ts";
 import { hasTimeToSpare, RenewalRounds, roundMs } from "./writes/renewal-rounds.ts";
 import type { Deadline } from "../state/registry/view.ts";
 import { View } from "./reads/view.ts";
@@ -243,9 +243,12 @@ export class AdmittedCaller implements Caller {
 
   async attempt(
     command: Command,
-    { timeoutMs = timeouts.writeMsDefault, idempotencyKey = null, absentKeys }: WriteLimits = {},
+    { timeoutMs = timeouts.writeMsDefault, idempotencyKey = null, conditions }: WriteLimits = {},
   ): Promise<CommandResult> {
-    const limited = unlessKeys(this.rights === Rights.all ? command : this.#permitted(command), absentKeys);
+    const limited = withConditions(
+      this.rights === Rights.all ? command : this.#permitted(command),
+      conditions,
+    );
     // A renewal that followed its deregistration would fail, and its client would register again.
     this.core.shared(RenewalRounds).hurry(this.request.address);
     if (this.#host.pause.isRecent) await this.#mustStillWait();

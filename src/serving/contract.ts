@@ -9,6 +9,7 @@ import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import type { RollcallError } from "../base/lib/errors.ts";
 import type { ProtocolTraits } from "../base/lib/protocol-traits.ts";
 import type { AddLogin } from "../state/administration/commands.ts";
+import type { Comparison } from "../state/keyspace/model.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { Deadline } from "../state/registry/view.ts";
 import type { MachineView } from "../state/machine/view.ts";
@@ -226,8 +227,8 @@ export interface WriteLimits {
   /** For the whole write, including the wait for a leader, milliseconds. */
   readonly timeoutMs?: number;
   readonly idempotencyKey?: string | null;
-  /** For a transaction: keys that must not exist. The gateway names them, so the token needs no right on them. */
-  readonly absentKeys?: readonly string[];
+  /** Further comparisons of a transaction. The gateway and not the client makes them, so they need no right. */
+  readonly conditions?: readonly Comparison[];
 }
 
 type Conditions = "session" | "ifAbsent" | "ifRevision";

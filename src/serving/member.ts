@@ -36,7 +36,7 @@ export type MemberFacts = Pick<
   | "staleMs"
   | "delaysReads"
   | "hasJustRestarted"
-  | "commonProtocol"
+  | "oldestPeerProtocol"
   | "downReason"
   | "clusterNow"
   | "cluster"

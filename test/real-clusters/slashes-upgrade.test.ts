@@ -23,8 +23,18 @@ test("a lock with a doubled slash has one holder during and after the upgrade", 
     const { ID } = (await ask(i, "PUT", "session/create")) as { ID: string };
     return ask(i, "PUT", `kv/${key}?acquire=${ID}`);
   };
+  // A member learns of another's release when they connect.
+  let tries = 0;
+  const newKey = async (): Promise<unknown> => {
+    const folder = `try${(tries += 1)}`;
+    await ask(0, "PUT", `kv/${folder}//key`);
+    return ask(0, "GET", `kv/${folder}/?keys`);
+  };
   for (const i of [0, 1, 2]) start(i, i === 2 ? program : undefined);
   await cluster.ready();
+  await expect.poll(newKey).toEqual([expect.stringMatching(/^try\d+\/\/key$/)]);
+  await ask(0, "PUT", "kv/single/lock");
+  expect([await lock(0, "single//lock"), await lock(2, "single//lock")]).toEqual([true, false]);
   await ask(0, "PUT", "kv/during//lock");
   expect([await lock(0, "during//lock"), await lock(2, "during//lock")]).toEqual([true, false]);
 
@@ -32,13 +42,6 @@ test("a lock with a doubled slash has one holder during and after the upgrade", 
   start(2);
   await cluster.ready();
   expect(await lock(2, "during//lock")).toBe(false);
-  // The member learns of the upgrade with its next connection.
-  let tries = 0;
-  const newKey = async (): Promise<unknown> => {
-    const folder = `try${(tries += 1)}`;
-    await ask(0, "PUT", `kv/${folder}//key`);
-    return ask(0, "GET", `kv/${folder}/?keys`);
-  };
   await expect.poll(newKey, { timeout: 30_000 }).toEqual([expect.stringMatching(/^try\d+\/key$/)]);
   expect([await lock(0, "after//lock"), await lock(1, "after/lock"), await lock(2, "after//lock")]).toEqual([
     true,

@@ -245,7 +245,7 @@ export class LocalMember implements RegistryMember {
     return this.starting;
   }
 
-  commonProtocol(): number {
+  oldestPeerProtocol(): number {
     return this.peerProtocol;
   }
 

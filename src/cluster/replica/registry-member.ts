@@ -104,11 +104,8 @@ export interface RegistryMember {
   delaysReads(): boolean;
   /** Whether clients from before this member's restart may still be reconnecting. */
   hasJustRestarted(): boolean;
-  /**
-   * The newest version of the peer protocol that all other members spoke at their last connection. It is 0 while one of
-   * them has not connected since this member's start, and Infinity without other members.
-   */
-  commonProtocol(): number;
+  /** The oldest peer protocol that another member spoke at its last connection. Infinity if none has connected. */
+  oldestPeerProtocol(): number;
   /** Why this member cannot serve clients; null while it can. */
   downReason(): DownReason | null;
   /** This member's estimate of cluster time, milliseconds. */

@@ -384,8 +384,8 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.#clients.areReturning;
   }
 
-  commonProtocol(): number {
-    return this.#upgrades.commonProtocol;
+  oldestPeerProtocol(): number {
+    return this.#upgrades.oldestPeerProtocol;
   }
 
   delaysReads(): boolean {

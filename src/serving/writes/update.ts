@@ -34,11 +34,9 @@ export function isUnchanged(keyspace: KeyspaceView, name: string): Comparison & 
   return { name, target: "modRevision", is: "=", value: keyspace.key(name)?.modRevision ?? 0 };
 }
 
-/** The transaction, on the further condition that none of these keys exists. */
-export function unlessKeys(command: Command, names: readonly string[] | undefined): Command {
-  if (!names?.length || command.kind !== "transaction") return command;
-  const areAbsent = names.map((name): Comparison => ({ name, target: "modRevision", is: "=", value: 0 }));
-  return { ...command, compare: [...command.compare, ...areAbsent] };
+export function withConditions(command: Command, conditions: WriteLimits["conditions"]): Command {
+  if (!conditions?.length || command.kind !== "transaction") return command;
+  return { ...command, compare: [...command.compare, ...conditions] };
 }
 
 /** Commits the operations, and resolves with their revision. Throws a Conflict if a comparison does not hold. */

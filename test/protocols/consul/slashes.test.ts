@@ -25,8 +25,8 @@ async function serveKeys(...names: string[]) {
   /** Opens a session. The function gives `true`, `false`, or the text of an error. */
   const lockAs = async (token: string) => {
     const { ID } = (await ask("PUT", "/session/create", token, { TTL: "1m" })).json as { ID: string };
-    return async (key: string): Promise<unknown> => {
-      const { json, text } = await ask("PUT", `/kv/${key}?acquire=${ID}`, token);
+    return async (key: string, verb = "acquire"): Promise<unknown> => {
+      const { json, text } = await ask("PUT", `/kv/${key}?${verb}=${ID}`, token);
       return json ?? text;
     };
   };
@@ -126,12 +126,30 @@ test.each([
   },
 );
 
-test("two keys that are stored with both spellings stay two locks", async () => {
-  const { lockAs } = await serveKeys("q//lock", "q/lock");
-  expect([await (await lockAs("admin"))("q/lock"), await (await lockAs("admin"))("q//lock")]).toEqual([
+test("a lock that is stored with a doubled slash takes and frees both spellings", async () => {
+  const { ask, lockAs } = await serveKeys("q//lock");
+  const [first, second] = [await lockAs("admin"), await lockAs("admin")];
+  expect([await first("q//lock"), await first("q//lock"), await second("q/lock")]).toEqual([
     true,
     true,
+    false,
   ]);
+  expect([await second("q//lock", "release"), await first("q//lock", "release")]).toEqual([false, true]);
+  expect((await ask("GET", "/kv/q?recurse")).json.map((one: { Session?: string }) => one.Session)).toEqual([
+    undefined,
+    undefined,
+  ]);
+  expect([await second("q/lock"), await first("q//lock")]).toEqual([true, false]);
+});
+
+test("a held lock keeps its holder when its other spelling is created", async () => {
+  const { ask, lockAs } = await serveKeys("other");
+  const holder = await lockAs("admin");
+  expect(await holder("q//lock")).toBe(true);
+  await ask("PUT", "/txn", "admin", [{ KV: { Verb: "set", Key: "q//lock" } }]);
+  const others = [await lockAs("admin"), await lockAs("double")];
+  for (const other of others) expect(await other("q//lock")).toBe(false);
+  expect([await holder("q//lock", "release"), await others[1]!("q//lock")]).toEqual([true, true]);
 });
 
 test("beside an older member, a new key keeps its slashes, and a stored one is found", async () => {

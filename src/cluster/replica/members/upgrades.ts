@@ -44,11 +44,11 @@ export class Upgrades {
     return "the last member was upgraded just now; try again";
   }
 
-  /** See `RegistryMember.commonProtocol`. */
-  get commonProtocol(): number {
+  /** See `RegistryMember.oldestPeerProtocol`. */
+  get oldestPeerProtocol(): number {
     const { self, ports } = this.#options;
     const peers = this.#driver.core.membership.members.filter(({ id }) => id !== self.id);
-    return Math.min(...peers.map(({ id }) => ports.peers.connection(id).protocol ?? 0));
+    return Math.min(...peers.map(({ id }) => ports.peers.connection(id).protocol ?? Infinity));
   }
 
   /** Once a turn: raises the version on the leader. */

@@ -31,7 +31,7 @@ import {
 } from "./entry.ts";
 import { LockDelays } from "./lock-delay.ts";
 import { sessionDataOf } from "./session-data.ts";
-import { isStored } from "./spelling.ts";
+import { storedKey } from "./spelling.ts";
 
 /** The names are those of https://developer.hashicorp.com/consul/api-docs/txn#kv-operations */
 export const verbs = [
@@ -54,7 +54,7 @@ export interface Change {
   readonly verb: (typeof verbs)[number];
   /** The bytes of the key, without the root. */
   readonly name: string;
-  /** Of a path with a doubled slash. `cas` and `lock` create no key while it exists, so that a lock has one holder. */
+  /** For a path with a doubled slash: the key that must not get a second holder beside this one. See `isTakenElsewhere`. */
   readonly otherSpelling?: string;
   readonly value: Uint8Array;
   readonly flags: bigint;
@@ -117,10 +117,8 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
     );
     // After a conflict this member has applied the transaction, so the next attempt sees the new state.
     [isCurrent, hasLost] = [true, true];
-    const absentKeys = changes
-      .flatMap((change) => rivalOf(caller, change) ?? [])
-      .map((name) => keyRoots.consul + name);
-    const revision = await writeIf(caller, compare, success, { absentKeys });
+    const conditions = changes.flatMap((change) => isOtherUnchanged(caller, change));
+    const revision = await writeIf(caller, compare, success, { conditions });
     return { refused, shown: shown.map((entries) => entries.map(at(revision))), hasWritten: true };
   };
   return caller.update(keyRoots.consul + changes[0]?.name, attempt);
@@ -274,17 +272,29 @@ function find({ view }: Caller, name: string): Entry | null {
   return key === null ? null : entryOf(key);
 }
 
-/** The key that must not exist, if this change would create another spelling of it. */
-function rivalOf(caller: Caller, { verb, name, otherSpelling }: Change): string | null {
-  if (otherSpelling === undefined || (verb !== "cas" && verb !== "lock")) return null;
-  return isStored(caller, name) ? null : otherSpelling;
+/** Whether another client has the other spelling: it holds the key that this change locks, or has the key that a `cas` creates. */
+function isTakenElsewhere(
+  caller: Caller,
+  { verb, otherSpelling, session }: Change,
+  present: Entry | null,
+): boolean {
+  const other = otherSpelling === undefined ? null : storedKey(caller, otherSpelling);
+  if (other === null) return false;
+  return verb === "lock"
+    ? !["", session].includes(entryOf(other).session)
+    : verb === "cas" && present === null;
+}
+
+function isOtherUnchanged(caller: Caller, { otherSpelling }: Change): readonly Comparison[] {
+  if (otherSpelling === undefined) return [];
+  const value = storedKey(caller, otherSpelling)?.modRevision ?? 0;
+  return [{ name: keyRoots.consul + otherSpelling, target: "modRevision", is: "=", value }];
 }
 
 function decide(caller: Caller, change: Change, present: Entry | null): Decision {
   const { verb, revision, session } = change;
   const unchanged = { operations: [], after: present };
-  const rival = rivalOf(caller, change);
-  if (rival !== null && isStored(caller, rival)) return refusal(change, "exists in another spelling");
+  if (isTakenElsewhere(caller, change, present)) return refusal(change, "is taken under another spelling");
   switch (verb) {
     case "set":
       return write(caller, change, present);

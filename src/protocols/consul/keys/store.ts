@@ -16,7 +16,7 @@ import { changeKeys, setKey, revisionOf, type Change } from "./change.ts";
 import { EmptyWaits } from "./empty-waits.ts";
 import { entriesOf, entryJson, entryOf, keysIn, nameBytes, nameText, valueBytesMax } from "./entry.ts";
 import { RecentChanges } from "./recent-changes.ts";
-import { meantKey, rangeOf, writtenName, type MeantKey } from "./spelling.ts";
+import { keysToLock, keysToUnlock, meantKey, rangeOf, writtenName, type MeantKey } from "./spelling.ts";
 
 /**
  * Spring keeps the first index of an empty prefix for ever. A client with an index of this age sets its own pace, so it
@@ -142,18 +142,29 @@ async function change(
   const index = Number(query.get("cas") ?? 0);
   if (!isFlags(flags)) throw wrong("flags", "must be a whole number of 64 bits");
   if (!Number.isInteger(index) || index < 0) throw wrong("cas", "must be a whole number");
-  const defaults = {
-    ...key,
+  const asked = {
     value: Buffer.alloc(0),
     flags: BigInt(flags),
     revision: revisionOf(index),
     session: "",
+    ...given,
   };
   if (given.verb === "set") {
-    await setKey(call.caller, { ...defaults, ...given });
+    await setKey(call.caller, { ...asked, ...key });
     return json(200, true);
   }
-  const [refusal] = (await changeKeys(call.caller, [{ ...defaults, ...given }])).refused;
+  const keys =
+    given.verb === "lock"
+      ? keysToLock(call, key)
+      : given.verb === "unlock"
+        ? keysToUnlock(call, key, asked.session)
+        : [key];
+  const [refusal] = (
+    await changeKeys(
+      call.caller,
+      keys.map((one) => ({ ...asked, ...one })),
+    )
+  ).refused;
   if (refusal?.why.code === "unavailable") throw refusal.why;
   return json(200, refusal === undefined);
 }

@@ -134,7 +134,7 @@ export interface WriteCall<
 > extends EndpointCall<Params, Query> {
   readonly body: Body;
   /** From the request. */
-  readonly options: Required<Omit<WriteLimits, "absentKeys">>;
+  readonly options: Required<Omit<WriteLimits, "conditions">>;
   /** For an endpoint that reads its body itself. */
   readonly bodyLimits: BodyLimits;
   /** `caller.write` with these options. */
