@@ -244,7 +244,7 @@ export const unlimitedUsers: Readonly<Record<string, string>> = {
   "common/records.ts": "the gateways' own records",
   "common/regions.ts": "every token may know the names of the regions",
   "common/keys/consumer-keys.ts": "finds out which service a range of keys stands for",
-  "consul/keys/spelling.ts": "all writers of one path must choose the same key",
+  "consul/keys/spelling.ts": "a lock waits for the holder of its other spelling, whatever the token covers",
   "consul/services/lookup.ts": "every token may read the nodes of its services",
   "consul/services/registration.ts": "a registration keeps the probes and services that it does not change",
   "etcd/queue.ts": "a client that has lost its token leaves the queue of a lock",

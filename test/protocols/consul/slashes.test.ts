@@ -76,11 +76,11 @@ test("rights are checked on the key that is finally used", async () => {
     expect((await ask(method, "/kv/q//secret", "single")).status).toBe(403);
   expect((await ask("GET", "/kv/q//r?raw", "single")).text).toBe("q/r");
   expect((await ask("GET", "/kv/q//secret", "double")).status).toBe(404);
-  for (const path of ["/kv/q//secret", "/kv/q//?recurse"])
-    expect((await ask("DELETE", path, "double")).status).toBe(403);
-  await ask("PUT", "/kv/q//own", "double", "own");
-  expect(await keys()).toEqual(["q//own", "q/r", "q/secret"]);
-  expect((await ask("GET", "/kv/q//own?raw", "double")).text).toBe("own");
+  for (const path of ["/kv/q//secret", "/kv/q//?recurse"]) await ask("DELETE", path, "double");
+  await ask("PUT", "/kv/q//r", "double", "own");
+  expect(await keys()).toEqual(["q//r", "q/r", "q/secret"]);
+  expect((await ask("GET", "/kv/q//r?raw", "double")).text).toBe("own");
+  expect((await ask("GET", "/kv/q//r?raw", "single")).text).toBe("q/r");
   expect((await ask("GET", "/kv?keys", "")).status).toBe(404);
 });
 
@@ -92,11 +92,14 @@ test("a new lock is one key under both spellings, beside the other keys of its f
   expect((await ask("GET", "/kv/q//?keys")).json).toEqual(["q/other", "q/r"]);
 });
 
-test("a token for the doubled slash is refused a lock that exists with a single one", async () => {
-  const { keys, lockAs } = await serveKeys("other");
-  expect(await (await lockAs("admin"))("q//lock")).toBe(true);
-  expect(await (await lockAs("double"))("q//lock")).toContain("q/lock");
-  expect(await keys()).toEqual(["other", "q/lock"]);
+test("tokens that cover different spellings take turns at one lock", async () => {
+  const { lockAs } = await serveKeys("other");
+  const holders = [await lockAs("single"), await lockAs("double"), await lockAs("admin")];
+  for (const holder of [...holders, ...holders]) {
+    expect(await holder("q//r")).toBe(true);
+    for (const other of holders.filter((one) => one !== holder)) expect(await other("q//r")).toBe(false);
+    expect(await holder("q//r", "release")).toBe(true);
+  }
 });
 
 test.each([

@@ -35,10 +35,8 @@ export function meantKey(call: ConsulCall): MeantKey {
 }
 
 function keepsSlashes(call: ConsulCall, written: string, single: string): boolean {
-  const { caller, exchange } = call;
-  // A writer must not create a second key because its token hides the first.
-  const view = exchange.isRead ? caller.view : caller.core.own.view;
-  const has = (range: KeyRange): boolean => Boolean(view.keys(range, { limit: 1 })?.count);
+  const { caller } = call;
+  const has = (range: KeyRange): boolean => Boolean(caller.view.keys(range, { limit: 1 })?.count);
   if (has(rangeOf(call, written))) return true;
   if (has(rangeOf(call, single))) return false;
   // Neither is stored. The written spelling stays where keys, older members or the token's grant use it.
