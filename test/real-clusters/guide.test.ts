@@ -58,15 +58,15 @@ test("an operator who follows the guide keeps an instance through restarts, a lo
   await site.run("rollcall register later l1 --host 10.0.0.8 --port 80 --ttl 1h");
   const restore = blocksOf("backups.md", "## Restore");
   await site.follow([...restore, ...blocksOf("backups.md", "## Encrypt")]);
+  expect(await site.run("rollcall inspect decrypted.backup")).not.toBe("");
   await expectHealthy("cart\n");
 
   await site.run(
     "rollcall register later l1 --host 10.0.0.8 --port 80 --ttl 1h --server https://n1.example.com:7401",
   );
-  const [stop, ...recover] = blocksOf("recovery.md");
-  await site.follow([stop!]);
-  for (const id of ["n2", "n3"]) await site.run("rm -r /var/lib/rollcall/data", id);
-  await site.follow([...recover, ...restore.slice(-2)]);
+  const loseDisk = "sudo systemctl stop rollcall; rm -r /var/lib/rollcall/data/*";
+  for (const id of ["n2", "n3"]) await site.run(loseDisk, id);
+  await site.follow([...blocksOf("recovery.md"), ...restore.slice(-3)]);
   await expectHealthy("cart\nlater\n");
 
   await site.follow([...blocksOf("upgrades.md"), ...blocksOf("rotation.md")]);
