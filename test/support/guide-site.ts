@@ -13,7 +13,7 @@
  * A `text` block right after a block is its output: each of its lines must be printed, with any numbers.
  */
 
-import { execFile } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -112,7 +112,8 @@ export class GuideSite {
     const script = [...(id === "own" ? this.#environment : []), this.#withPathsOf(id, commands)].join("\n");
     const env = { ...process.env, MACHINE: id, PATH: `${this.#folder}/bin:${process.env["PATH"]}` };
     const options = { cwd: join(this.#folder, id, "home"), env };
-    return (await promisify(execFile)("bash", ["-e", "-c", script], options)).stdout;
+    // With a socket as its input, Bash may read `~/.bashrc`, which could put the real `ssh` or `sudo` first on the path.
+    return (await promisify(execFile)("bash", ["--norc", "-e", "-c", script], options)).stdout;
   }
 
   /** What an operator does with an editor. */
@@ -160,7 +161,8 @@ export class GuideSite {
     const withAddresses = (program: string): string => `
       for argument; do arguments+=("$(sed '${here}' <<<"$argument")"); done
       ROLLCALL_SERVER=$(sed '${here}' <<<"$ROLLCALL_SERVER") exec ${program} "\${arguments[@]}"`;
-    const real = (program: string): string => `"$(PATH=\${PATH#*:} command -v ${program})"`;
+    const real = (program: string): string =>
+      execFileSync("sh", ["-c", `command -v ${program}`], { encoding: "utf8" }).trim();
     const commands = {
       rollcall: withAddresses(`${root}scripts/rollcall`),
       curl: withAddresses(real("curl")),
