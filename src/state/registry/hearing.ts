@@ -63,11 +63,11 @@ export function silenceBefore(wait: Wait, registration: Registration): Silence {
   if (kind === "probe") return lasting(dueAt - probingMs(instance), dueAt);
   const heardAt = kind === "connection" ? suspicion!.lastRenewal : wait.heardAt;
   const hearing = hearingOf(registration, isOfCheck(wait));
-  // Clients renew a lease after a third of its TTL, and a TTL check after up to two thirds. Some are always later.
-  const usualMs = Math.max(ttlMs * (kind === "heartbeat" ? 0.75 : 0.5), 1.125 * hearing.pauseMs);
-  // The first renewal may be slower: npm's nacos sends it after two thirds of the TTL.
-  const isFirst = isNew(hearing) && !isConnection(registration);
-  const missedAt = heardAt + Math.floor(Math.min(isFirst ? Infinity : usualMs, 0.9 * ttlMs));
+  // Clients renew a lease after a third of its TTL. A TTL check and a first renewal may come after two thirds.
+  const isSlow = kind === "heartbeat" || (isNew(hearing) && !isConnection(registration));
+  // Some clients are always later.
+  const usualMs = Math.max(ttlMs * (isSlow ? 0.75 : 0.5), 1.125 * hearing.pauseMs);
+  const missedAt = heardAt + Math.floor(Math.min(usualMs, 0.9 * ttlMs));
   if (kind !== "connection" || missedAt <= wait.heardAt) return lasting(heardAt, missedAt);
   return lasting(wait.heardAt, wait.heardAt, true);
 }

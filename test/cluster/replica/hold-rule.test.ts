@@ -186,6 +186,14 @@ test("pods whose first renewal is slow count as new, so the pods that they repla
   expect([...shop.ids("cart"), ...shop.ids("pay")]).toEqual(successors);
 });
 
+test("new pods that return from a cut shortly before their first lease ends do not release those that return next", () => {
+  const { shop, successors } = replaced();
+  shop.run(8);
+  for (const pod of successors) shop.renew(pod);
+  shop.run(3);
+  expect([shop.registry.instanceCount, shop.heldOf("cart1")?.cause]).toEqual([8, "silence"]);
+});
+
 test("pods that are cut off before their first renewal are held, and their return releases no others", () => {
   const { shop, successors } = replaced();
   shop.run(30);
