@@ -129,20 +129,40 @@ test.each([
   },
 );
 
-test("a lock that is stored with a doubled slash takes and frees both spellings", async () => {
-  const { ask, lockAs } = await serveKeys("q//lock");
+test.each([
+  ["DELETE", "/kv/q//lock", undefined],
+  ["PUT", "/txn", [{ KV: { Verb: "delete", Key: "q//lock" } }]],
+])(
+  "a lock that is stored with a doubled slash is one key, which %s %s removes",
+  async (method, path, body) => {
+    const { ask, keys, lockAs } = await serveKeys("q//lock", "q//other");
+    const [first, second] = [await lockAs("admin"), await lockAs("admin")];
+    expect([await first("q//lock"), await first("q//lock"), await second("q//lock")]).toEqual([
+      true,
+      true,
+      false,
+    ]);
+    await ask(method, path, "admin", body);
+    expect([await keys(), await second("q//lock")]).toEqual([["q//other"], true]);
+  },
+);
+
+test("a lock waits for the holder of its other spelling, and leaves that key as it is", async () => {
+  const { ask, lockAs } = await serveKeys("q//lock", "q/lock");
   const [first, second] = [await lockAs("admin"), await lockAs("admin")];
-  expect([await first("q//lock"), await first("q//lock"), await second("q/lock")]).toEqual([
-    true,
-    true,
-    false,
-  ]);
-  expect([await second("q//lock", "release"), await first("q//lock", "release")]).toEqual([false, true]);
-  expect((await ask("GET", "/kv/q?recurse")).json.map((one: { Session?: string }) => one.Session)).toEqual([
-    undefined,
-    undefined,
-  ]);
+  expect([await first("q//lock"), await first("q//lock", "release")]).toEqual([true, true]);
+  expect((await ask("GET", "/kv/q/lock?raw")).text).toBe("q/lock");
   expect([await second("q/lock"), await first("q//lock")]).toEqual([true, false]);
+});
+
+test("a lock waits for the lock delay of its other spelling", async () => {
+  const { ask, lockAs } = await serveKeys("other");
+  await (
+    await lockAs("admin")
+  )("q//lock");
+  const [{ Session }] = (await ask("GET", "/kv/q/lock")).json as [{ Session: string }];
+  await ask("PUT", `/session/destroy/${Session}`);
+  expect(await (await lockAs("double"))("q//lock")).toBe(false);
 });
 
 test("a held lock keeps its holder when its other spelling is created", async () => {

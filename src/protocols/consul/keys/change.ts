@@ -280,9 +280,12 @@ function isTakenElsewhere(
 ): boolean {
   const other = otherSpelling === undefined ? null : storedKey(caller, otherSpelling);
   if (other === null) return false;
-  return verb === "lock"
-    ? !["", session].includes(entryOf(other).session)
-    : verb === "cas" && present === null;
+  return verb === "lock" ? isLockedFor(session, caller, entryOf(other)) : verb === "cas" && present === null;
+}
+
+/** Whether another session holds the key, or its lock delay has not passed. */
+function isLockedFor(session: string, caller: Caller, entry: Entry): boolean {
+  return entry.session === "" ? delayMsOf(caller, entry) > 0 : entry.session !== session;
 }
 
 function isOtherUnchanged(caller: Caller, { otherSpelling }: Change): readonly Comparison[] {
@@ -308,7 +311,7 @@ function decide(caller: Caller, change: Change, present: Entry | null): Decision
       if (lease === null) return new RollcallError("unavailable", `invalid session "${session}"`);
       const { lockDelayMs } = sessionDataOf(lease);
       if (present?.session === session) return write(caller, change, present, { lockDelayMs });
-      if (present !== null && (present.session !== "" || delayMsOf(caller, present) > 0))
+      if (present !== null && isLockedFor(session, caller, present))
         return refusal(change, "is locked already");
       return write(caller, change, present, {
         session,

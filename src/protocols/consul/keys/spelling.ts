@@ -6,7 +6,6 @@
 import { nameWithSingleSlashes } from "../../../base/lib/slashes.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { keyResource } from "../../../serving/access/key-resources.ts";
-import type { Resource } from "../../../serving/access/rights.ts";
 import { keyRoots, prefixRange, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
 import { nameBytes } from "./entry.ts";
@@ -41,7 +40,7 @@ function keepsSlashes(call: ConsulCall, written: string, single: string): boolea
   if (has(rangeOf(call, single))) return false;
   // Neither is stored. The written spelling stays where keys, older members or the token's grant use it.
   const folder = written.slice(0, `/${written}`.lastIndexOf("//") + 1);
-  const isGranted = (name: string): boolean => caller.rights.sees(resourceOf(name));
+  const isGranted = (name: string): boolean => caller.rights.sees(keyResource(keyRoots.consul + name)!);
   return (
     has(prefixRange(keyRoots.consul + folder)) ||
     hasOlderMember(caller) ||
@@ -49,37 +48,24 @@ function keepsSlashes(call: ConsulCall, written: string, single: string): boolea
   );
 }
 
-/**
- * The keys that `acquire` takes together. Which spelling a path means can change while the lock is held. So a lock always
- * takes the single spelling, and also the written one if other clients may take that alone.
- */
-export function keysToLock(call: ConsulCall, key: MeantKey): readonly MeantKey[] {
-  const { caller } = call;
-  const isWrittenInUse = key.name === writtenName(call) || hasOlderMember(caller);
-  return spellingsOf(key).filter(
-    (one) => one === key || (isWrittenInUse && caller.rights.may("write", resourceOf(one.name))),
-  );
+/** An older member sees only the written key, so a lock must be there, even if the single spelling is stored. */
+export function keyToLock(call: ConsulCall, key: MeantKey): MeantKey {
+  return key.name !== writtenName(call) && hasOlderMember(call.caller) ? otherKey(key) : key;
 }
 
-/** The keys that `release` frees together: those that the session holds, or else the meant one, which refuses. */
-export function keysToUnlock({ caller }: ConsulCall, key: MeantKey, session: string): readonly MeantKey[] {
-  const held = spellingsOf(key).filter(
-    ({ name }) => storedKey(caller, name)?.lease === keyRoots.consul + session,
-  );
-  return held.length > 0 ? held : [key];
+/** The key that a path means can change while its lock is held. */
+export function keyToUnlock({ caller }: ConsulCall, key: MeantKey, session: string): MeantKey {
+  const isHeld = ({ name }: MeantKey): boolean =>
+    storedKey(caller, name)?.lease === keyRoots.consul + session;
+  return [key, otherKey(key)].find(isHeld) ?? key;
 }
 
-function spellingsOf(key: MeantKey): readonly MeantKey[] {
-  const { name, otherSpelling } = key;
-  return otherSpelling === undefined ? [key] : [key, { name: otherSpelling, otherSpelling: name }];
+function otherKey({ name, otherSpelling }: MeantKey): MeantKey {
+  return otherSpelling === undefined ? { name } : { name: otherSpelling, otherSpelling: name };
 }
 
 function hasOlderMember({ member }: Caller): boolean {
   return member.oldestPeerProtocol() < singleSlashesProtocol;
-}
-
-function resourceOf(name: string): Resource {
-  return keyResource(keyRoots.consul + name)!;
 }
 
 /** The key with this name, or for a list, all keys that begin with it. */

@@ -16,7 +16,7 @@ import { changeKeys, setKey, revisionOf, type Change } from "./change.ts";
 import { EmptyWaits } from "./empty-waits.ts";
 import { entriesOf, entryJson, entryOf, keysIn, nameBytes, nameText, valueBytesMax } from "./entry.ts";
 import { RecentChanges } from "./recent-changes.ts";
-import { keysToLock, keysToUnlock, meantKey, rangeOf, writtenName, type MeantKey } from "./spelling.ts";
+import { keyToLock, keyToUnlock, meantKey, rangeOf, writtenName, type MeantKey } from "./spelling.ts";
 
 /**
  * Spring keeps the first index of an empty prefix for ever. A client with an index of this age sets its own pace, so it
@@ -69,7 +69,7 @@ async function revisionAfter(call: ConsulCall, { name, otherSpelling }: MeantKey
     return presentRevision(caller, range);
   // As in current Consul, other keys do not end a wait for one absent key once it has begun.
   const followsStore = isOutdated() || (isEmpty && range.end !== undefined);
-  const ranges = otherSpelling === undefined || !isEmpty ? [range] : [range, rangeOf(call, otherSpelling)];
+  const ranges = otherSpelling === undefined ? [range] : [range, rangeOf(call, otherSpelling)];
   const end = await waitFor(caller, {
     awaited: ranges.map((one) => selectKeys(one)),
     waitMs: call.exchange.startedAtMs + waitMsOf(call) - performance.now(),
@@ -134,7 +134,9 @@ async function change(
   const { query } = call;
   // This member may not know yet which spelling is stored.
   if (meantKey(call).otherSpelling !== undefined) await call.caller.read({ consistency: "linearizable" });
-  const key = meantKey(call);
+  let key = meantKey(call);
+  if (given.verb === "lock") key = keyToLock(call, key);
+  if (given.verb === "unlock") key = keyToUnlock(call, key, given.session ?? "");
   // `app/$UNSET/db` must not delete all of `app/db`, unless it would in Consul too.
   if (given.verb === "delete-tree" && key.name !== writtenName(call)) return redirectToKey(call, key.name);
   if (key.name === "" && given.verb !== "delete-tree") throw wrong("key", "is missing from the path");
@@ -147,24 +149,14 @@ async function change(
     flags: BigInt(flags),
     revision: revisionOf(index),
     session: "",
+    ...key,
     ...given,
   };
   if (given.verb === "set") {
-    await setKey(call.caller, { ...asked, ...key });
+    await setKey(call.caller, asked);
     return json(200, true);
   }
-  const keys =
-    given.verb === "lock"
-      ? keysToLock(call, key)
-      : given.verb === "unlock"
-        ? keysToUnlock(call, key, asked.session)
-        : [key];
-  const [refusal] = (
-    await changeKeys(
-      call.caller,
-      keys.map((one) => ({ ...asked, ...one })),
-    )
-  ).refused;
+  const [refusal] = (await changeKeys(call.caller, [asked])).refused;
   if (refusal?.why.code === "unavailable") throw refusal.why;
   return json(200, refusal === undefined);
 }
