@@ -54,7 +54,7 @@ export function renderPage(name: string, markdown: string): ManualPage {
         if (/^https?:/.test(href)) return `<a href="${escape(href)}" rel="noreferrer">${text}</a>`;
         const [isPage, file, anchor] = /^([\w-]+\.md)?(?:#(.+))?$/.exec(href) ?? [];
         // A member does not serve the other files of the repository.
-        if (isPage === undefined) return `<span title="${escape(pathInRepository(href))}">${text}</span>`;
+        if (isPage === undefined) return `${text} (<code>${escape(pathInRepository(href))}</code>)`;
         const target = file === undefined ? name : nameOf(file);
         // An English page names a translation in the language of that translation.
         const lang = languageOf(target) === "en" ? "" : ` lang="${languageOf(target)}"`;

@@ -49,7 +49,7 @@ test("every alert links to a section", () => {
 test("links lead to the console's pages, and a file that members do not serve is only named", () => {
   const { html } = renderPage("a", "[1](dns.md#c) [2](#d) [3](README.md) [4](../../scripts/test)");
   expect(html).toBe(
-    '<p><a href="#/manual/dns/c">1</a> <a href="#/manual/a/d">2</a> <a href="#/manual">3</a> <span title="scripts/test">4</span></p>\n',
+    '<p><a href="#/manual/dns/c">1</a> <a href="#/manual/a/d">2</a> <a href="#/manual">3</a> 4 (<code>scripts/test</code>)</p>\n',
   );
 });
 

@@ -51,8 +51,7 @@ const moved: Readonly<Record<string, string>> = {
   "deployment/libraries-and-licences": "licences",
   "deployment/one-container-for-development": "containers/one-container-for-development",
   "deployment/readiness": "kubernetes/readiness",
-  "deployment/revoke-a-token-renew-the-certificate":
-    "containers/1-create-the-certificate-and-the-first-token",
+  "deployment/revoke-a-token-renew-the-certificate": "rotation",
   "deployment/systemd": "deployment/3-prepare-each-machine",
   discovery: "rpc-registries/the-discovery-protocol",
   "discovery/how-instances-are-translated": "rpc-registries/how-instances-are-translated",
