@@ -155,6 +155,20 @@ test("a lock waits for the holder of its other spelling, and leaves that key as 
   expect([await second("q/lock"), await first("q//lock")]).toEqual([true, false]);
 });
 
+test("a transaction waits for a lock that was taken through the same path", async () => {
+  const { ask, lockAs } = await serveKeys("other");
+  const holder = await lockAs("admin");
+  const { ID } = (await ask("PUT", "/session/create", "admin", { TTL: "1m" })).json as { ID: string };
+  const lock = async (): Promise<number> =>
+    (await ask("PUT", "/txn", "admin", [{ KV: { Verb: "lock", Key: "q//lock", Session: ID } }])).status;
+  expect([await holder("q//lock"), await lock()]).toEqual([true, 409]);
+  expect([await holder("q//lock", "release"), await lock(), await holder("q//lock")]).toEqual([
+    true,
+    200,
+    false,
+  ]);
+});
+
 test("a lock waits for the lock delay of its other spelling", async () => {
   const { ask, lockAs } = await serveKeys("other");
   await (
@@ -172,6 +186,7 @@ test("a held lock keeps its holder when its other spelling is created", async ()
   await ask("PUT", "/txn", "admin", [{ KV: { Verb: "set", Key: "q//lock" } }]);
   const others = [await lockAs("admin"), await lockAs("double")];
   for (const other of others) expect(await other("q//lock")).toBe(false);
+  expect(await holder("q//lock")).toBe(true);
   expect([await holder("q//lock", "release"), await others[1]!("q//lock")]).toEqual([true, true]);
 });
 

@@ -280,11 +280,13 @@ function isTakenElsewhere(
 ): boolean {
   const other = otherSpelling === undefined ? null : storedKey(caller, otherSpelling);
   if (other === null) return false;
-  return verb === "lock" ? isLockedFor(session, caller, entryOf(other)) : verb === "cas" && present === null;
+  return verb === "lock"
+    ? isLockedAgainst(session, caller, entryOf(other))
+    : verb === "cas" && present === null;
 }
 
 /** Whether another session holds the key, or its lock delay has not passed. */
-function isLockedFor(session: string, caller: Caller, entry: Entry): boolean {
+function isLockedAgainst(session: string, caller: Caller, entry: Entry): boolean {
   return entry.session === "" ? delayMsOf(caller, entry) > 0 : entry.session !== session;
 }
 
@@ -311,7 +313,7 @@ function decide(caller: Caller, change: Change, present: Entry | null): Decision
       if (lease === null) return new RollcallError("unavailable", `invalid session "${session}"`);
       const { lockDelayMs } = sessionDataOf(lease);
       if (present?.session === session) return write(caller, change, present, { lockDelayMs });
-      if (present !== null && isLockedFor(session, caller, present))
+      if (present !== null && isLockedAgainst(session, caller, present))
         return refusal(change, "is locked already");
       return write(caller, change, present, {
         session,

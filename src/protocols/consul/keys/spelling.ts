@@ -24,13 +24,15 @@ export function writtenName({ names }: ConsulCall): string {
   return nameBytes(names["key"] ?? "");
 }
 
+export function asWritten(name: string): MeantKey {
+  const isDoubled = name.startsWith("/") || name.includes("//");
+  return isDoubled ? { name, otherSpelling: nameWithSingleSlashes(name) } : { name };
+}
+
 export function meantKey(call: ConsulCall): MeantKey {
-  const written = writtenName(call);
-  if (!written.startsWith("/") && !written.includes("//")) return { name: written };
-  const single = nameWithSingleSlashes(written);
-  return keepsSlashes(call, written, single)
-    ? { name: written, otherSpelling: single }
-    : { name: single, otherSpelling: written };
+  const key = asWritten(writtenName(call));
+  const { name, otherSpelling } = key;
+  return otherSpelling === undefined || keepsSlashes(call, name, otherSpelling) ? key : otherKey(key);
 }
 
 function keepsSlashes(call: ConsulCall, written: string, single: string): boolean {
@@ -48,13 +50,13 @@ function keepsSlashes(call: ConsulCall, written: string, single: string): boolea
   );
 }
 
-/** An older member sees only the written key, so a lock must be there, even if the single spelling is stored. */
-export function keyToLock(call: ConsulCall, key: MeantKey): MeantKey {
-  return key.name !== writtenName(call) && hasOlderMember(call.caller) ? otherKey(key) : key;
-}
-
-/** The key that a path means can change while its lock is held. */
-export function keyToUnlock({ caller }: ConsulCall, key: MeantKey, session: string): MeantKey {
+/**
+ * The key for `acquire` and `release`. A session stays with the key that it holds, because the meaning of a path can change
+ * meanwhile. An older member sees only the written key, so a new lock must be there.
+ */
+export function keyOfLock(call: ConsulCall, session: string): MeantKey {
+  const { caller } = call;
+  const key = hasOlderMember(caller) ? asWritten(writtenName(call)) : meantKey(call);
   const isHeld = ({ name }: MeantKey): boolean =>
     storedKey(caller, name)?.lease === keyRoots.consul + session;
   return [key, otherKey(key)].find(isHeld) ?? key;

@@ -16,7 +16,7 @@ import { changeKeys, setKey, revisionOf, type Change } from "./change.ts";
 import { EmptyWaits } from "./empty-waits.ts";
 import { entriesOf, entryJson, entryOf, keysIn, nameBytes, nameText, valueBytesMax } from "./entry.ts";
 import { RecentChanges } from "./recent-changes.ts";
-import { keyToLock, keyToUnlock, meantKey, rangeOf, writtenName, type MeantKey } from "./spelling.ts";
+import { keyOfLock, meantKey, rangeOf, writtenName, type MeantKey } from "./spelling.ts";
 
 /**
  * Spring keeps the first index of an empty prefix for ever. A client with an index of this age sets its own pace, so it
@@ -134,9 +134,7 @@ async function change(
   const { query } = call;
   // This member may not know yet which spelling is stored.
   if (meantKey(call).otherSpelling !== undefined) await call.caller.read({ consistency: "linearizable" });
-  let key = meantKey(call);
-  if (given.verb === "lock") key = keyToLock(call, key);
-  if (given.verb === "unlock") key = keyToUnlock(call, key, given.session ?? "");
+  const key = given.session ? keyOfLock(call, given.session) : meantKey(call);
   // `app/$UNSET/db` must not delete all of `app/db`, unless it would in Consul too.
   if (given.verb === "delete-tree" && key.name !== writtenName(call)) return redirectToKey(call, key.name);
   if (key.name === "" && given.verb !== "delete-tree") throw wrong("key", "is missing from the path");
