@@ -11,7 +11,7 @@ import type { Cluster, Json, RecentEvent, ServiceSettings } from "../api/types.t
 import { servicePath, servicesPath } from "../client/cluster/paths.ts";
 import { parseGrants, type Grant } from "../base/lib/access-token.ts";
 import { backoffMs } from "../base/lib/backoff.ts";
-import { ApiError, ask, send } from "./api.ts";
+import { ApiError, ask, isTemporary, send } from "./api.ts";
 import { WatchedRegistry, type Departure } from "./registry.ts";
 
 /**
@@ -147,14 +147,27 @@ export class Live {
     if (event.type === "sync") this.staleMs = event.staleMs;
     if (event.type === "delete" && this.registry.services.get(event.service)?.isStopped === true)
       this.#emptied.add(event.service);
-    if (event.type === "snapshot") void this.#complete().catch(() => {});
+    if (event.type === "snapshot") void this.#complete();
     this.#onChange();
   }
 
   /** Requests what the watch leaves out: protected and empty services, and instances that left earlier. */
   async #complete(): Promise<void> {
     this.#completing.abort();
-    const { signal } = (this.#completing = new AbortController());
+    this.#completing = new AbortController();
+    const signal = AbortSignal.any([this.#end.signal, this.#completing.signal]);
+    for (let failures = 1; !signal.aborted; failures += 1) {
+      try {
+        return await this.#askForRest(AbortSignal.any([signal, AbortSignal.timeout(readOnceMs)]));
+      } catch (error) {
+        if (!isTemporary(error)) return;
+      }
+      await pause(backoffMs(failures, reconnectBounds));
+      await becomesVisible();
+    }
+  }
+
+  async #askForRest(signal: AbortSignal): Promise<void> {
     const { events } = await ask<Json<"recentEvents">>(
       `/v1/history?${this.place}&type=expired&type=deregistered&limit=200`,
       { signal },

@@ -38,3 +38,18 @@ test("a response that a newer one has overtaken changes nothing on the page", as
   await page.evaluate("deliver()");
   expect(await page.getByRole("link", { name: "web/a3" }).count()).toBe(1);
 });
+
+test.for([
+  ["services", "#/"],
+  ["history", "#/history/default/removals"],
+])("the page of %s asks for earlier removals again after a failure", async ([id, address], context) => {
+  const page = await openPage(context, { mayFail: true });
+  const member = getCluster().member("n1");
+  const path = `/v1/services/gone/instances/of-${id}`;
+  await getCluster().request(member, "PUT", path, { host: "127.0.0.1", port: 81 });
+  await getCluster().request(member, "DELETE", path);
+  // More than a page sends without repeating any.
+  await page.route(/\/v1\/history/, (route) => route.fulfill({ status: 503, json: {} }), { times: 5 });
+  await page.goto(`${member.clientUrl}/${address}`);
+  await expectShown(page.getByRole("link", { name: `of-${id}` }));
+});
