@@ -184,7 +184,11 @@ export interface Core {
   readonly metrics: Metrics;
   /** In [0, 1). */
   readonly random: () => number;
-  readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
+  readonly limits: {
+    readonly watch: WatchLimits;
+    readonly presence: PresenceLimits;
+    readonly requestsMax: number;
+  };
   readonly traits: ProtocolTraits;
   /** The clients of this member. The caller keeps them up to date. */
   readonly clients: Clients;

@@ -23,6 +23,7 @@ import {
   type WatchLimits,
 } from "./limits.ts";
 import type { MemberFacts } from "./member.ts";
+import { defaultAdmissionLimits } from "./overload/admission.ts";
 import { Overload, type OverloadOptions } from "./overload/overload.ts";
 import { policies, type Policy } from "./policy.ts";
 import { LoginRenewals } from "./access/login-renewals.ts";
@@ -70,7 +71,11 @@ export class MemberCore implements ServingCore {
   readonly logger: Logger;
   readonly metrics: CoreOptions["metrics"];
   readonly random: () => number;
-  readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
+  readonly limits: {
+    readonly watch: WatchLimits;
+    readonly presence: PresenceLimits;
+    readonly requestsMax: number;
+  };
   readonly traits: ProtocolTraits;
   readonly overload: Overload;
   readonly clients: Clients;
@@ -100,6 +105,7 @@ export class MemberCore implements ServingCore {
     this.metrics = options.metrics;
     this.random = options.random ?? Math.random;
     this.limits = {
+      requestsMax: (options.admissionLimits ?? defaultAdmissionLimits).requestsMax,
       watch: { ...defaultWatchLimits, ...options.watchLimits },
       presence: { ...defaultPresenceLimits, ...options.presenceLimits },
     };

@@ -15,8 +15,13 @@ import type { Libraries } from "./libraries.ts";
 import { matchingRules, notAdmitted, personIn } from "./rules.ts";
 import type { SignInResult, Verified } from "./sign-in.ts";
 
-/** Each holds a slot and perhaps a connection, and a slow issuer must not take those of other requests. */
-const waitingMax = 64;
+/** For each issuer. Each sign-in may open a connection to it, while all JWTs wait for one load of its keys. */
+const signInsMax = 64;
+
+/** A waiting JWT holds a slot and its body, and a slow issuer must leave enough of both for other requests. */
+const shareOfSlots = 1 / 20;
+
+type Waiting = Record<"logins" | "sign-ins", number>;
 
 interface OfJob {
   readonly jwt: string;
@@ -38,13 +43,16 @@ export class LoginExchange {
   readonly #core: Core;
   readonly #refusals: RefusalLog;
   /** How many requests wait for each issuer. */
-  readonly #waiting = new WeakMap<Issuer, number>();
+  readonly #waiting = new WeakMap<Issuer, Waiting>();
+  readonly #waitingMax: Readonly<Waiting>;
   #settings: readonly IssuerSettings[] = [];
   /** Null without issuers, or if the libraries cannot be loaded. */
   #loaded: Promise<Loaded | null> = Promise.resolve(null);
 
   constructor(core: Core) {
     this.#core = core;
+    const logins = Math.max(signInsMax, Math.floor(core.limits.requestsMax * shareOfSlots));
+    this.#waitingMax = { logins, "sign-ins": signInsMax };
     this.#refusals = new RefusalLog(core.logger);
   }
 
@@ -67,7 +75,7 @@ export class LoginExchange {
   beginSignIn(caller: Caller, name: string, redirectUrl: string): Promise<Json<"signIn">> {
     return this.#logged(caller, ({ libraries, issuers }) => {
       const issuer = signInIssuer(issuers, name);
-      return this.#waitFor(issuer, () => libraries.beginSignIn(issuer, redirectUrl));
+      return this.#waitFor(issuer, "sign-ins", () => libraries.beginSignIn(issuer, redirectUrl));
     });
   }
 
@@ -116,26 +124,26 @@ export class LoginExchange {
       "jwt" in request
         ? (authMethodIn(issuers, request) ?? libraries.issuerOf(request.jwt, issuers))
         : signInIssuer(issuers, request.signIn.issuer);
-    const verified = await this.#waitFor(issuer, async () =>
+    const verified =
       "jwt" in request
-        ? { claims: await issuer.verify(request.jwt) }
-        : libraries.finishSignIn(issuer, request.signIn),
-    );
+        ? { claims: await this.#waitFor(issuer, "logins", () => issuer.verify(request.jwt)) }
+        : await this.#waitFor(issuer, "sign-ins", () => libraries.finishSignIn(issuer, request.signIn));
     return [issuer.settings, verified];
   }
 
-  async #waitFor<Result>(issuer: Issuer, ask: () => Promise<Result>): Promise<Result> {
-    const waiting = this.#waiting.get(issuer) ?? 0;
-    if (waiting >= waitingMax)
+  async #waitFor<Result>(issuer: Issuer, kind: keyof Waiting, ask: () => Promise<Result>): Promise<Result> {
+    const waiting = this.#waiting.get(issuer) ?? { logins: 0, "sign-ins": 0 };
+    this.#waiting.set(issuer, waiting);
+    if (waiting[kind] >= this.#waitingMax[kind])
       throw new RollcallError(
         "overloaded",
-        `${waitingMax} logins wait for the issuer "${issuer.settings.name}" already. Try again later.`,
+        `${waiting[kind]} ${kind} wait for the issuer "${issuer.settings.name}" already. Try again later.`,
       );
-    this.#waiting.set(issuer, waiting + 1);
+    waiting[kind] += 1;
     try {
       return await ask();
     } finally {
-      this.#waiting.set(issuer, this.#waiting.get(issuer)! - 1);
+      waiting[kind] -= 1;
     }
   }
 
@@ -164,7 +172,8 @@ export class LoginExchange {
     const { libraries } = await import("./libraries.ts");
     const issuers = all.map(
       (settings) =>
-        before.find((known) => isDeepStrictEqual(known.settings, settings)) ?? new libraries.Issuer(settings),
+        before.find((known) => isDeepStrictEqual(known.settings, settings)) ??
+        new libraries.Issuer(settings, this.#waitingMax.logins),
     );
     const { logger } = this.#core;
     for (const issuer of issuers.filter((one) => !before.includes(one))) {

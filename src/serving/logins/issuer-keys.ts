@@ -12,12 +12,13 @@ export type KeySet = ReturnType<typeof createLocalJWKSet>;
 /** The shortest time between two loads that JWTs with unknown keys can cause. */
 const reloadMs = 1_000;
 
-/** Fewer than may wait for the issuer, so that such JWTs cannot keep out those with a known key. */
-const waitingMax = 48;
+/** Of the logins that may wait for the issuer. So JWTs with an unknown key cannot keep out those with a known key. */
+const shareForNewKeys = 0.75;
 
 export class IssuerKeys {
   readonly #read: () => Promise<string>;
   readonly #keptMs: number;
+  readonly #waitingMax: number;
   /** `at`: when its load began, by the wall clock. */
   #kept: { readonly keys: KeySet; readonly at: number } | null = null;
   #loading: Promise<KeySet> | null = null;
@@ -26,9 +27,10 @@ export class IssuerKeys {
   #next: { readonly keys: Promise<KeySet>; waiting: number } | null = null;
 
   /** `read` resolves with a JWK set as JSON. */
-  constructor(read: () => Promise<string>, keptMs: number) {
+  constructor(read: () => Promise<string>, keptMs: number, loginsMax: number) {
     this.#read = read;
     this.#keptMs = keptMs;
+    this.#waitingMax = Math.floor(loginsMax * shareForNewKeys);
   }
 
   async current(): Promise<KeySet> {
@@ -42,8 +44,11 @@ export class IssuerKeys {
   async newest(): Promise<KeySet> {
     this.#next ??= { keys: this.#loadAfterPause(), waiting: 0 };
     this.#next.waiting += 1;
-    if (this.#next.waiting <= waitingMax) return this.#next.keys;
-    throw new RollcallError("overloaded", `${waitingMax} logins wait for new keys already. Try again later.`);
+    if (this.#next.waiting <= this.#waitingMax) return this.#next.keys;
+    throw new RollcallError(
+      "overloaded",
+      `${this.#waitingMax} logins wait for new keys already. Try again later.`,
+    );
   }
 
   async #loadAfterPause(): Promise<KeySet> {

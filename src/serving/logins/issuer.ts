@@ -47,9 +47,10 @@ export class Issuer {
     fetchMethod: () => discover(this.settings),
   });
 
-  constructor(settings: IssuerSettings) {
+  /** `loginsMax`: how many JWTs may wait for this issuer. */
+  constructor(settings: IssuerSettings, loginsMax: number) {
     this.settings = settings;
-    this.#keys = new IssuerKeys(() => this.#readKeys(), settings.keysFile === null ? keptMs : 0);
+    this.#keys = new IssuerKeys(() => this.#readKeys(), settings.keysFile === null ? keptMs : 0, loginsMax);
   }
 
   /** Rejects with `unavailable` if a login would fail now for want of the issuer, or of a file. */

@@ -4,7 +4,7 @@ import { decodeJwt, decodeProtectedHeader, SignJWT, UnsecuredJWT } from "jose";
 import { expect, test } from "vitest";
 import { certificatesFor } from "../../support/certificates.ts";
 import { TestIssuer } from "../../support/issuer.ts";
-import { fileWith, withIssuer } from "./harness.ts";
+import { fewSlots, fileWith, withIssuer } from "./harness.ts";
 
 test("a JWT becomes a login with the grants of the stored token, and is no token itself", async () => {
   const { issuer, exchange, as, works, member } = await withIssuer();
@@ -135,7 +135,7 @@ test("a rule cannot name a token of the token file", async () => {
 });
 
 test("while the issuer hangs, few logins wait for it, and everything else works", async () => {
-  const { issuer, exchange, logIn, works, configure } = await withIssuer();
+  const { issuer, exchange, logIn, works, configure } = await withIssuer(undefined, fewSlots);
   const secret = await logIn();
   const held: ServerResponse[] = [];
   issuer.override = (_request, response) => void held.push(response);
@@ -151,6 +151,19 @@ test("while the issuer hangs, few logins wait for it, and everything else works"
   for (const { status } of await Promise.all(logins)) expect(status).toBe(503);
   issuer.override = null;
   expect((await exchange(jwt)).status).toBe(201);
+});
+
+test("sign-ins that wait for a hanging issuer are bounded, and keep out no JWT", async () => {
+  const { issuer, ask, exchange, configure } = await withIssuer(undefined, fewSlots);
+  const held: ServerResponse[] = [];
+  issuer.replace("/.well-known/openid-configuration", (_request, response) => void held.push(response));
+  configure(issuer.entry({ keysUrl: `${issuer.url}/jwks` }));
+  const body = { issuer: "corp", redirectUrl: "http://127.0.0.1:50000/callback" };
+  const signIns = Array.from({ length: 65 }, () => ask("POST", "/v1/sign-in", { body }));
+  expect((await Promise.race(signIns)).json.detail).toContain("64 sign-ins wait");
+  expect((await exchange(await issuer.jwt())).status).toBe(201);
+  for (const response of held) response.destroy();
+  await Promise.all(signIns);
 });
 
 test("an issuer that is down at the start is logged, and tried again at the next login", async () => {

@@ -24,6 +24,9 @@ export interface WithIssuer extends Served {
   readonly logIn: (claims?: Record<string, unknown>) => Promise<string>;
 }
 
+/** With these, only 64 logins may wait for an issuer. */
+export const fewSlots = { admissionLimits: { requestsMax: 1_000, reserved: 200, servedAnyway: 1_000 } };
+
 export async function withIssuer(given?: TestIssuer, options: ServeOptions = {}): Promise<WithIssuer> {
   const issuer = given ?? (await TestIssuer.start());
   const logged: LogFields[] = [];

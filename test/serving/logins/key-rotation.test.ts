@@ -3,8 +3,10 @@ import { writeFileSync } from "node:fs";
 import { SignJWT } from "jose";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { IssuerKeys } from "../../../src/serving/logins/issuer-keys.ts";
+import { defaultAdmissionLimits } from "../../../src/serving/overload/admission.ts";
+import type { ServeOptions } from "../../protocols/native/harness.ts";
 import { audience } from "../../support/issuer.ts";
-import { fileWith, withIssuer } from "./harness.ts";
+import { fewSlots, fileWith, withIssuer } from "./harness.ts";
 
 afterEach(() => void vi.useRealTimers());
 
@@ -16,8 +18,8 @@ function newKey(kid?: string) {
 
 type Key = ReturnType<typeof newKey>;
 
-async function start(source: "keysUrl" | "keysFile", first: Key) {
-  const world = await withIssuer();
+async function start(source: "keysUrl" | "keysFile", first: Key, options: ServeOptions = {}) {
+  const world = await withIssuer(undefined, options);
   const { issuer } = world;
   const keysFile = fileWith("");
   const publish = (...keys: readonly Key[]): void => {
@@ -85,7 +87,7 @@ test("a login that meets a half-written file of keys gets the whole file", async
 
 test("many JWTs with an unknown key cause one fetch a second, and keep out no JWT with a known key", async () => {
   const [known, unknown] = [newKey("1"), newKey("2")];
-  const { issuer, logInWith } = await start("keysUrl", known);
+  const { issuer, logInWith } = await start("keysUrl", known, fewSlots);
   await logInWith(known);
   const [asked, startMs] = [issuer.asked.length, performance.now()];
   const refused = Array.from({ length: 60 }, () => logInWith(unknown));
@@ -94,6 +96,17 @@ test("many JWTs with an unknown key cause one fetch a second, and keep out no JW
   for (const { json } of await Promise.all(refused))
     expect(json.detail).toMatch(/has no key for it|wait for new keys/);
   expect(issuer.asked.length - asked).toBeLessThanOrEqual(1 + (performance.now() - startMs) / 1_000);
+});
+
+test("150 logins that arrive together all wait for a new key, and succeed", async () => {
+  const [old, next] = [newKey("1"), newKey("2")];
+  // A busy machine must not cause a refusal.
+  const admissionLimits = { ...defaultAdmissionLimits, servedAnyway: 1_000 };
+  const { publish, logInWith } = await start("keysUrl", old, { admissionLimits });
+  await logInWith(old);
+  publish(next);
+  const logins = await Promise.all(Array.from({ length: 150 }, () => logInWith(next)));
+  expect(logins.filter(({ status }) => status !== 201)).toEqual([]);
 });
 
 test("a person signs in right after the issuer has replaced its only key", async () => {
