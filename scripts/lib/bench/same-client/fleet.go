@@ -29,8 +29,10 @@ const (
 	fleetToken    = "5f0c1d52-7a39-4e86-9b14-c2d8e6a07f31" // Consul wants a UUID.
 	fleetServices = 200
 	changeEvery   = 200 * time.Millisecond
-	// The instance of a change is removed after this many later ones have registered.
+	// The instance of a change is removed after this many later ones have registered, if its watchers have seen it.
 	changesKept = 10
+	// A change is late if it needs longer than lateAfter. It is awaited for as long as its instance lasts without a renewal.
+	lateAfter, awaitedFor = 2 * time.Second, 30 * time.Second
 )
 
 // A program is one client of a registry.
@@ -57,20 +59,27 @@ var fleetProtocols = map[string]struct {
 	"eureka":    {connectEureka, 30 * time.Second, true},
 }
 
+type measuredChange struct {
+	sentAt         time.Time
+	isAcknowledged bool
+	unseen         int // by how many watchers
+}
+
 type runningFleet struct {
 	cluster
 	protocol           string
+	watchersPerChange  int // 0 if they poll
 	programs, renewals atomic.Int64
 	isMeasuring        atomic.Bool
 
 	lock     sync.Mutex
-	sentAt   map[string]time.Time // of the measured changes, by host
+	changes  map[string]*measuredChange // by host
 	delaysMs []float64
 	failures []error
 }
 
 func fleet(args []string) {
-	f := &runningFleet{sentAt: map[string]time.Time{}}
+	f := &runningFleet{changes: map[string]*measuredChange{}}
 	flags := flag.NewFlagSet("fleet", flag.ExitOnError)
 	instances := flags.Int("instances", 10_000, "instances")
 	watchers := flags.Int("watchers", 1_000, "watchers, rounded up to the same number for each service")
@@ -81,6 +90,9 @@ func fleet(args []string) {
 	f.startWithTokens()
 
 	perService := (*watchers + fleetServices - 1) / fleetServices
+	if !fleetProtocols[f.protocol].isPolled {
+		f.watchersPerChange = perService
+	}
 	inParallel(*instances, f.provide)
 	inParallel(perService*fleetServices, f.consume)
 	go f.change()
@@ -91,16 +103,21 @@ func fleet(args []string) {
 	time.Sleep(*length)
 	f.isMeasuring.Store(false)
 	cpu, flushes, renewals = cpuMs(f.pids())-cpu, diskFlushes(f.folder)-flushes, f.renewals.Load()-renewals
-	time.Sleep(changesKept * changeEvery)
+	time.Sleep(lateAfter)
+	for end := time.Now().Add(awaitedFor); f.missing() > 0 && time.Now().Before(end); {
+		time.Sleep(changeEvery)
+	}
+	missing := f.missing()
 
 	f.lock.Lock()
+	slices.Sort(f.delaysMs)
 	seconds := length.Seconds()
 	syncs, delay := "unknown", "by polls"
 	if flushes > 0 {
 		syncs = fmt.Sprintf("%.0f", flushes/seconds/3)
 	}
 	if !fleetProtocols[f.protocol].isPolled {
-		delay = f.delay(perService)
+		delay = f.delay(missing)
 	}
 	fmt.Printf("%-10s %-10s %10.0f %7.1f %% %12.2f ms %5.0f MiB %8s   %s\n", f.protocol, f.name,
 		float64(renewals)/seconds, cpu/seconds/30, cpu/float64(renewals), f.memoryMiB(), syncs, delay)
@@ -113,15 +130,43 @@ func fleet(args []string) {
 	if len(f.failures) > 0 {
 		fmt.Printf("  limit: %d failures. The first: %.200v\n", len(f.failures), f.failures[0])
 	}
+	f.judgeChanges(missing)
 }
 
-func (f *runningFleet) delay(watchersPerService int) string {
+// missing counts each acknowledged change once for each watcher that has not seen it.
+func (f *runningFleet) missing() (count int) {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	for _, change := range f.changes {
+		if change.isAcknowledged {
+			count += change.unseen
+		}
+	}
+	return count
+}
+
+// A missing change is lost, unless a broken watch or an overloaded server can explain it.
+func (f *runningFleet) judgeChanges(missing int) {
+	seen := len(f.delaysMs)
+	inTime, _ := slices.BinarySearch(f.delaysMs, float64(lateAfter.Milliseconds()))
+	if inTime < seen {
+		fmt.Printf("  limit: %d of %d deliveries of a change were late, the slowest after %.0f ms\n", seen-inTime, seen+missing, f.delaysMs[seen-1])
+	}
+	if missing == 0 {
+		return
+	}
+	isOverloaded := seen > 0 && f.delaysMs[seen-1] > float64(awaitedFor.Milliseconds()/3)
+	if len(f.failures) == 0 && !isOverloaded {
+		exitWrong("%d of %d deliveries of a change were lost", missing, seen+missing)
+	}
+	fmt.Printf("  limit: %d of %d deliveries of a change did not arrive within %v\n", missing, seen+missing, awaitedFor)
+}
+
+func (f *runningFleet) delay(missing int) string {
 	count := len(f.delaysMs)
-	if expected := len(f.sentAt) * watchersPerService; count < expected || count == 0 {
-		f.failures = append(f.failures, fmt.Errorf("the watchers saw %d of %d changes", count, expected))
+	if missing > 0 || count == 0 {
 		return "unknown"
 	}
-	slices.Sort(f.delaysMs)
 	return fmt.Sprintf("%.1f ms, %.0f ms", f.delaysMs[count/2], f.delaysMs[count*99/100])
 }
 
@@ -194,15 +239,19 @@ func (f *runningFleet) consume(i int) {
 		f.lock.Lock()
 		defer f.lock.Unlock()
 		for _, host := range changedHost.FindAll(text, -1) {
-			if sent, isMeasured := f.sentAt[string(host)]; isMeasured && !seen[string(host)] {
+			if change, isMeasured := f.changes[string(host)]; isMeasured && !seen[string(host)] {
 				seen[string(host)] = true
-				f.delaysMs = append(f.delaysMs, now.Sub(sent).Seconds()*1000)
+				change.unseen--
+				f.delaysMs = append(f.delaysMs, now.Sub(change.sentAt).Seconds()*1000)
 			}
 		}
 	}
 	go func() {
-		for ; ; time.Sleep(time.Second) {
-			if err := client.watch(serviceOf(i), saw); f.isMeasuring.Load() {
+		for {
+			err := client.watch(serviceOf(i), saw)
+			time.Sleep(time.Second)
+			// A change may have been sent during the pause, or still be on its way after the measurement.
+			if f.isMeasuring.Load() || f.missing() > 0 {
 				f.note(err)
 			}
 		}
@@ -220,20 +269,39 @@ func (f *runningFleet) change() {
 		<-ticks
 		// Not in step with the timers of the server.
 		time.Sleep(rand.N(changeEvery / 2))
-		if f.isMeasuring.Load() {
-			f.lock.Lock()
-			f.sentAt[hostOf(i)] = time.Now()
-			f.lock.Unlock()
-		}
-		err := clients[i%3].register(serviceOf(i), hostOf(i))
+		err := f.measured(hostOf(i), func() error { return clients[i%3].register(serviceOf(i), hostOf(i)) })
 		<-ticks
-		if old := i - changesKept; old >= 0 && err == nil {
+		if old := i - changesKept; old >= 0 && err == nil && !f.isAwaited(hostOf(old)) {
 			err = clients[old%3].remove(serviceOf(old), hostOf(old))
 		}
 		if err != nil && f.isMeasuring.Load() {
 			f.note(err)
 		}
 	}
+}
+
+// measured sends a registration. During the measurement, the watchers of its service must then see the host.
+func (f *runningFleet) measured(host string, register func() error) error {
+	if !f.isMeasuring.Load() {
+		return register()
+	}
+	change := &measuredChange{sentAt: time.Now(), unseen: f.watchersPerChange}
+	f.lock.Lock()
+	f.changes[host] = change
+	f.lock.Unlock()
+	err := register()
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	change.isAcknowledged = err == nil
+	return err
+}
+
+// A watcher that gets whole lists would never see a late change whose instance has been removed.
+func (f *runningFleet) isAwaited(host string) bool {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	change, isMeasured := f.changes[host]
+	return isMeasured && change.unseen > 0
 }
 
 func (f *runningFleet) note(failure error) {
