@@ -33,7 +33,7 @@ export default defineConfig({
   plugins: [markAsCommonJs, packParts, licencesPlugin],
   ssr: {
     noExternal: true,
-    // LevelDB has native code, so it is loaded from node_modules.
+    // LevelDB has native code, so it is loaded from node_modules. prune-libraries.ts deletes all other code there.
     external: ["level"],
     // jsonc-parser's `main` hides its imports from bundlers.
     resolve: { mainFields: ["module", "main"] },

@@ -24,8 +24,10 @@ WORKDIR /build
 COPY package.json package-lock.json ./
 COPY scripts/node/package.json scripts/node/
 # Without the workspace, which pins Node for checkouts: the image has its own.
-# A member loads only LevelDB from here. The other libraries are in the bundle, and these copies let scanners see them.
-RUN npm ci --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund --workspaces=false
+RUN npm ci --omit=dev --omit=optional --ignore-scripts --no-bin-links --no-audit --no-fund --workspaces=false
+COPY scripts/prune-libraries.ts scripts/
+COPY scripts/lib/licences.ts scripts/lib/
+RUN node scripts/prune-libraries.ts .
 
 FROM node:24-bookworm-slim AS system
 # Of Node, a member needs only the program: not npm, yarn and the headers. Its licence stays in /usr/local/LICENSE.

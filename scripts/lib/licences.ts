@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { Plugin } from "vite";
 
 const libraryFolder = /^\/.*\/node_modules\/(?:@[^/]+\/)?[^/]+/;
-const noticeFile = /^(?:licen[cs]e|copying|notice)/i;
+export const noticeFile = /^(?:licen[cs]e|copying|notice)/i;
 /** A block comment, or a run of line comments, at the start of a line. */
 const comment = /^\/\*[^]*?\*\/|(?:^\/\/.*\n)+/gm;
 

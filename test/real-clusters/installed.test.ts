@@ -366,6 +366,16 @@ async function installArchive(system: string): Promise<void> {
   expect(checked.match(/: OK$/gm)).toHaveLength(4);
 }
 
+test("the archive has no second copy of the bundled code, and npm still finds every library in it", async () => {
+  await installArchive(join(folder, "pruned"));
+  const unpacked = join(folder, "pruned/opt/rollcall");
+  expect(readdirSync(join(unpacked, "node_modules/express"))).toEqual(["LICENSE", "package.json"]);
+  const found = JSON.parse(await run("npm", ["query", "*"], unpacked)) as { pkgid: string }[];
+  expect(found.map(({ pkgid }) => pkgid)).toEqual(expect.arrayContaining([...sbomOf(installed)]));
+  const loadAll = `for (const part of fs.globSync("dist/cli/parts/*.js")) require("./" + part); "loaded"`;
+  expect(await run(process.execPath, ["--print", loadAll], unpacked)).toBe("loaded\n");
+});
+
 test("the archive runs dev, serve and agent without Node on the path, also after its files are deleted", async () => {
   const system = join(folder, "system");
   await installArchive(system);
