@@ -20,7 +20,11 @@ interface Started {
 }
 
 function start(...args: readonly string[]): Started {
-  const child = spawn(script, args, {
+  return startWith(script, args);
+}
+
+function startWith(program: string, args: readonly string[]): Started {
+  const child = spawn(program, args, {
     stdio: ["ignore", "pipe", "pipe"],
     env: { ...process.env, NO_COLOR: "1" },
   });
@@ -132,6 +136,25 @@ test("the printed commands work, Ctrl-C stops all members, and a start that cann
   const instance = `http://127.0.0.1:${port + 1}/v1/services/web/instances/a1`;
   expect((await fetch(instance)).status).toBe(404);
   await stopped(one);
+});
+
+test("under npm start, one Ctrl-C stops the members gracefully, and a second one kills them", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-start-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const args = ["--members", "1", "--data", folder, "--port", String(await freePortRun([1, 101]))];
+  const first = startWith("npm", ["start", "--", ...args]);
+  await screenOf(first);
+  // The same Ctrl-C arrives again. Two signals that are sent together could merge into one.
+  first.child.stdout!.once("data", () => first.child.kill("SIGINT"));
+  await stopped(first);
+
+  const second = startWith("npm", ["start", "--", ...args]);
+  process.kill(Number(/pid (\d+)/.exec(await screenOf(second))![1]), "SIGSTOP");
+  const isKilled = (): boolean => {
+    second.child.kill("SIGINT");
+    return second.output.includes("all members were killed");
+  };
+  await expect.poll(isKilled).toBe(true);
 });
 
 test("a port that an outgoing connection uses counts as in use", async () => {

@@ -50,6 +50,9 @@ const colours = ["cyan", "magenta", "yellow", "blue", "green", "red", "cyan", "m
 const bold = (text: string): string => styleText("bold", text);
 const dim = (text: string): string => styleText("dim", text);
 
+/** Under `npm start`, one Ctrl-C arrives twice: from the terminal, and from npm. */
+const sameSignalMs = 500;
+
 export class LocalCluster {
   readonly #options: LocalClusterOptions;
   readonly #startedAt = performance.now();
@@ -82,7 +85,12 @@ export class LocalCluster {
     ]);
     await mustBeFree(ports.flat());
     this.#members = Array.from({ length: size }, (_, index) => this.#start(index));
-    onStopSignals(() => void this.#stop());
+    let signalledAt = -Infinity;
+    onStopSignals(() => {
+      if (performance.now() - signalledAt < sameSignalMs) return;
+      signalledAt = performance.now();
+      void this.#stop();
+    });
     // Also when this process ends in another way, for example because nobody reads its output any more.
     process.once("exit", () => this.#killAll("SIGTERM"));
     await Promise.race([this.#introduceWhenReady(), this.#end.promise]);
