@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { earlyOptimization } from "../../src/cli/startup/member-process.ts";
 import { watchEvent } from "../../src/api/schemas.ts";
 import { register } from "../support/commands.ts";
-import { needs } from "../support/needs.ts";
+import { needsTerminal } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { entryPoint, start, statusOf } from "./real-process.ts";
 import { servedMember } from "./served-member.ts";
@@ -62,8 +62,7 @@ test("-w prints a list, and then only what has changed", async () => {
 });
 
 test("Ctrl-C at a question is a no", async (context) => {
-  // It is the terminal here.
-  needs(context, "script");
+  needsTerminal(context);
   const { url, member } = await servedMember();
   member.commit(register("a1", { host: "h1" }));
   const command = `exec '${process.execPath}' '${entryPoint}' drain --host h1 -s ${url}`;

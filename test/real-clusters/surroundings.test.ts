@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../support/free-ports.ts";
-import { needs } from "../support/needs.ts";
+import { needsTerminal } from "../support/needs.ts";
 import { ShellProcess } from "../support/shell-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 
@@ -49,7 +49,7 @@ test("a member without certificates and tokens goes on after SIGHUP", async () =
 });
 
 test("a member ends when the terminal closes in which it runs", async (context) => {
-  needs(context, "script");
+  needsTerminal(context);
   // `script` is the terminal here.
   const { member, url } = await serve((command) => `script -qfec "exec ${command}" /dev/null`);
   member.signal("SIGKILL");

@@ -1,10 +1,13 @@
 /**
  * What a test needs from the machine. Without it the test ends there, and the result lists it as "not run". With
- * `./scripts/test --all` the test fails instead, if the missing thing can be installed.
+ * `./scripts/test --all` the test fails instead, if the missing thing can be installed. In CI it also fails without
+ * a feature of Linux.
  */
 
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import type { TestContext } from "vitest";
@@ -24,6 +27,12 @@ function lacksInstallable({ skip }: TestContext, reason: string): void {
   else throw new Error(`./scripts/test --all must run this test, but ${reason}`);
 }
 
+/** For features of Linux, and rights. `.ci/run` sets the variable. */
+function lacksFeature({ skip }: TestContext, reason: string): void {
+  if (process.env["LINUX_TESTS_MUST_RUN"] === undefined) skip(reason);
+  else throw new Error(`CI must run this test, but ${reason}`);
+}
+
 /** If CI runs the test, `.ci/run` must install these programs. */
 export function needs(context: TestContext, ...programs: readonly string[]): void {
   const missing = programs.find((program) => findProgram(program) === undefined);
@@ -36,8 +45,20 @@ export function needsAddressIn({ skip }: TestContext, variable: string): string 
 }
 
 /** `what`: the behaviour of Linux that the test relies on. */
-export function needsLinux({ skip }: TestContext, what: string): void {
-  if (process.platform !== "linux") skip(`only Linux ${what}`);
+export function needsLinux(context: TestContext, what: string): void {
+  if (process.platform !== "linux") lacksFeature(context, `only Linux ${what}`);
+}
+
+/** Linux has all of 127.0.0.0/8. By default, macOS has only 127.0.0.1. */
+export async function needsSecondLoopback(context: TestContext): Promise<void> {
+  const server = createServer().listen(0, "127.0.0.2");
+  try {
+    await once(server, "listening");
+  } catch {
+    lacksFeature(context, "this machine lacks 127.0.0.2, which Linux has");
+  } finally {
+    server.close();
+  }
 }
 
 /** Resolves with the address at which other machines would reach this one. */
@@ -48,18 +69,25 @@ export async function needsOwnAddress({ skip }: TestContext): Promise<string> {
 
 /** Power failures are simulated by a C library that Linux loads into the process. */
 export function needsPowerShim(context: TestContext): void {
-  if (process.platform !== "linux") context.skip("power failures are simulated only on Linux");
+  needsLinux(context, "loads the library that simulates power failures");
   needs(context, "gcc");
 }
 
+/** `script` provides the terminal. */
+export function needsTerminal(context: TestContext): void {
+  needsLinux(context, "has `script -c`");
+  needs(context, "script");
+}
+
 export function needsMounts(context: TestContext): void {
+  needsLinux(context, "mounts a tmpfs of a given size");
   needs(context, "mount", "umount");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-mount-"));
   try {
     execFileSync("mount", ["-t", "tmpfs", "tmpfs", folder], { stdio: "ignore" });
     execFileSync("umount", ["-l", folder], { stdio: "ignore" });
   } catch {
-    context.skip("this user cannot mount a tmpfs");
+    lacksFeature(context, "this user cannot mount a tmpfs");
   } finally {
     rmSync(folder, { recursive: true });
   }

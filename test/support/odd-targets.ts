@@ -3,6 +3,7 @@
  * to these statuses, and `compatibility/consul/probes.test.ts` holds real Consul to them.
  */
 
+import { once } from "node:events";
 import { createServer as createHttpServer, type IncomingMessage, type RequestListener } from "node:http";
 import {
   createSecureServer,
@@ -19,7 +20,7 @@ import type { TlsCredentials } from "../../src/base/lib/tls-credentials.ts";
 import type { CheckStatus } from "../../src/state/registry/checks.ts";
 
 export async function listen(server: Server, host = "127.0.0.1"): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(0, host, resolve));
+  await once(server.listen(0, host), "listening");
   onTestFinished(() => void server.close());
   return (server.address() as AddressInfo).port;
 }
@@ -119,16 +120,7 @@ const redirects: Targets = {
     "passing",
     redirect(301, secure, { ...skip, ...header("X-Key") }, has("x-key")),
   ],
-  "to another host, with a header": ["passing", redirect(302, elsewhere, header("X-Key"), has("x-key"))],
   "to a path, with a login": ["passing", redirect(302, "", header("Authorization"), has("authorization"))],
-  "to another host, which needs the login": [
-    "critical",
-    redirect(302, elsewhere, header("Authorization"), has("authorization")),
-  ],
-  "to another host, which needs the cookie": [
-    "critical",
-    redirect(302, elsewhere, header("Cookie"), has("cookie")),
-  ],
   "to a path, with Host": ["passing", redirect(302, "", header("Host"), has("host"))],
   "to a URL, which needs Host": ["critical", redirect(302, here, header("Host"), has("host"))],
   "303 after POST": [
@@ -147,6 +139,19 @@ const redirects: Targets = {
       );
       return { HTTP: `http://127.0.0.1:${await listen(server)}/` };
     },
+  ],
+};
+
+/** These listen at 127.0.0.2. */
+export const targetsOnSecondLoopback: Targets = {
+  "to another host, with a header": ["passing", redirect(302, elsewhere, header("X-Key"), has("x-key"))],
+  "to another host, which needs the login": [
+    "critical",
+    redirect(302, elsewhere, header("Authorization"), has("authorization")),
+  ],
+  "to another host, which needs the cookie": [
+    "critical",
+    redirect(302, elsewhere, header("Cookie"), has("cookie")),
   ],
 };
 

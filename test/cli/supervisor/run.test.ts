@@ -12,7 +12,7 @@ import { ChildProgram } from "../../../src/cli/supervisor/child-program.ts";
 import { processTable } from "../../../src/cli/supervisor/process-table.ts";
 import { defaultId } from "../../../src/client/provider/own-address.ts";
 import { freePortRun } from "../../support/free-ports.ts";
-import { needs, needsLinux, needsOwnAddress } from "../../support/needs.ts";
+import { needs, needsLinux, needsOwnAddress, needsTerminal } from "../../support/needs.ts";
 import { startStopwatch } from "../../support/running-time.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { rollcall } from "../commands.ts";
@@ -230,7 +230,7 @@ test("ps tells the same of a process as /proc", (context) => {
 });
 
 test("at a terminal the program reads input and /dev/tty, and gets Ctrl-C once", async (context) => {
-  needs(context, "script");
+  needsTerminal(context);
   const program = ["sh", "-c", 'echo password: >/dev/tty && exec "$@"', "-", ...node];
   const { child, member, printed, output, exited, serverPid } = await startRegistered({
     program,

@@ -40,6 +40,7 @@ test("a renewed certificate that is only for servers fails a probe, although a T
   writeFileSync(file("usage"), "extendedKeyUsage = serverAuth\nsubjectAltName = IP:127.0.0.1\n");
   const input = execFileSync("openssl", ["req", "-new", "-key", file("n1.key"), "-subj", "/CN=n1"]);
   const signing = [
+    "-sha256",
     "-CA",
     file("ca.crt"),
     "-CAkey",

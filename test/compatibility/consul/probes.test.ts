@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import { certificatesFor } from "../../support/certificates.ts";
-import { oddTargets } from "../../support/odd-targets.ts";
+import { needsSecondLoopback } from "../../support/needs.ts";
+import { oddTargets, targetsOnSecondLoopback } from "../../support/odd-targets.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { startServers } from "../clients.ts";
 import { startConsul } from "../links/servers.ts";
@@ -27,10 +28,11 @@ async function statusesAt(address: string, checks: readonly object[]): Promise<R
 }
 
 test("odd targets get the status that Consul gives them", async (context) => {
+  await needsSecondLoopback(context);
   const consul = await startConsul(context);
   const { addresses } = await startServers("consul-listen");
   const certificate = certificatesFor("target").of("target");
-  const targets = Object.entries(oddTargets);
+  const targets = Object.entries({ ...oddTargets, ...targetsOnSecondLoopback });
   const checks = await Promise.all(
     targets.map(async ([Name, [, start]]) => ({ Name, Interval: "2s", ...(await start(certificate)) })),
   );

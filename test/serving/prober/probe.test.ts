@@ -15,7 +15,13 @@ import type { ProbeCheck } from "../../../src/state/registry/checks.ts";
 import { certificatesFor } from "../../support/certificates.ts";
 import { httpCheck, tcpCheck } from "../../support/checks.ts";
 import { freePortRun } from "../../support/free-ports.ts";
-import { listen, oddTargets, targetsOfNewerConsul } from "../../support/odd-targets.ts";
+import { needsSecondLoopback } from "../../support/needs.ts";
+import {
+  listen,
+  oddTargets,
+  targetsOfNewerConsul,
+  targetsOnSecondLoopback,
+} from "../../support/odd-targets.ts";
 
 async function closedPort(): Promise<number> {
   return freePortRun([0]);
@@ -38,9 +44,9 @@ const byPath: RequestListener = ({ url = "" }, response) => {
   response.writeHead(Number(url.slice(1, 4)), { Location: url.slice(5) || "/200" }).end("secret");
 };
 
-test("odd targets get the status that Consul gives them", async () => {
+async function expectStatuses(targets: typeof oddTargets): Promise<void> {
   const certificate = certificatesFor("target").of("target");
-  for (const [name, [status, start]] of Object.entries({ ...oddTargets, ...targetsOfNewerConsul })) {
+  for (const [name, [status, start]] of Object.entries(targets)) {
     const { definition } = checkOf(
       checkSchema.parse(await start(certificate)),
       { id: "c", name },
@@ -48,6 +54,15 @@ test("odd targets get the status that Consul gives them", async () => {
     );
     expect.soft(await probe(definition as ProbeCheck, 0), name).toMatch(new RegExp(`^${status}: `));
   }
+}
+
+test("odd targets get the status that Consul gives them", async () => {
+  await expectStatuses({ ...oddTargets, ...targetsOfNewerConsul });
+});
+
+test("redirects to another host get the status that Consul gives them", async (context) => {
+  await needsSecondLoopback(context);
+  await expectStatuses(targetsOnSecondLoopback);
 });
 
 test("headers without an end are cut off, and the output says what is wrong", async () => {
@@ -72,7 +87,8 @@ test("a line break in the method or a header fails the check before it connects"
     expect(await probe(httpCheck(change), port)).toMatch(/^critical: request failed \(ERR_INVALID_/);
 });
 
-test("a certificate must be valid for the server name, which may be an address", async () => {
+test("a certificate must be valid for the server name, which may be an address", async (context) => {
+  await needsSecondLoopback(context);
   const certificate = certificatesFor("n1").of("n1");
   const trusted = getCACertificates("default");
   onTestFinished(() => setDefaultCACertificates(trusted));
@@ -148,7 +164,8 @@ test("redirects are followed only if the check says so, and not for ever", async
   expect(await probe(endless, port)).toBe("critical: too many redirects");
 });
 
-test("a redirect to another host gets no login, and only if its address may be probed", async () => {
+test("a redirect to another host gets no login, and only if its address may be probed", async (context) => {
+  await needsSecondLoopback(context);
   const keys: unknown[] = [];
   const other = createHttpServer(({ headers }, response) =>
     response.end(String(keys.push(headers.authorization))),
