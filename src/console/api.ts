@@ -23,7 +23,7 @@ export class ApiError extends Error {
   }
 }
 
-/** Whether the same read may succeed later. Any other error than an ApiError is a response that broke off. */
+/** Whether the same read may succeed later. Any error other than an ApiError is a response that broke off. */
 export function isTemporary(error: unknown): boolean {
   return !(error instanceof ApiError) || error.status === 0 || error.status === 429 || error.status >= 500;
 }

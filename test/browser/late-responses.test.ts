@@ -48,7 +48,7 @@ test.for([
   const path = `/v1/services/gone/instances/of-${id}`;
   await getCluster().request(member, "PUT", path, { host: "127.0.0.1", port: 81 });
   await getCluster().request(member, "DELETE", path);
-  // More than a page sends without repeating any.
+  // Without retries, a page sends fewer than five of these requests.
   await page.route(/\/v1\/history/, (route) => route.fulfill({ status: 503, json: {} }), { times: 5 });
   await page.goto(`${member.clientUrl}/${address}`);
   await expectShown(page.getByRole("link", { name: `of-${id}` }));

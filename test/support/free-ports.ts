@@ -8,7 +8,6 @@
  */
 
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isPortFree } from "../../src/cli/dev/is-port-free.ts";
 
@@ -18,7 +17,8 @@ const highest = 32_000;
 
 const attempts = 100;
 
-const claims = join(tmpdir(), `rollcall-ports-${process.getuid?.() ?? "all"}`);
+/** Not below TMPDIR, because processes with different values of it still share the ports. */
+const claims = join("/tmp", `rollcall-ports-${process.getuid?.() ?? "all"}`);
 const claimed = new Set<number>();
 process.once("exit", () => claimed.forEach(release));
 

@@ -31,8 +31,8 @@ const (
 	changeEvery   = 200 * time.Millisecond
 	// The instance of a change is removed after this many later ones have registered, if its watchers have seen it.
 	changesKept = 10
-	// A change is late if it needs longer than lateAfter. It is awaited for as long as its instance lasts without a renewal.
-	lateAfter, awaitedFor = 2 * time.Second, 30 * time.Second
+	// A change is late if it needs longer than lateAfter. The wait ends before the TTL of its instance.
+	lateAfter, awaitedFor = 2 * time.Second, 27 * time.Second
 )
 
 // A program is one client of a registry.
@@ -60,9 +60,9 @@ var fleetProtocols = map[string]struct {
 }
 
 type measuredChange struct {
-	sentAt         time.Time
-	isAcknowledged bool
-	unseen         int // by how many watchers
+	sentAt     time.Time
+	responseMs float64 // infinite until the response
+	unseen     int     // by how many watchers
 }
 
 type runningFleet struct {
@@ -133,14 +133,12 @@ func fleet(args []string) {
 	f.judgeChanges(missing)
 }
 
-// missing counts each acknowledged change once for each watcher that has not seen it.
+// missing counts each change once for each watcher that has not seen it.
 func (f *runningFleet) missing() (count int) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	for _, change := range f.changes {
-		if change.isAcknowledged {
-			count += change.unseen
-		}
+		count += change.unseen
 	}
 	return count
 }
@@ -155,11 +153,22 @@ func (f *runningFleet) judgeChanges(missing int) {
 	if missing == 0 {
 		return
 	}
-	isOverloaded := seen > 0 && f.delaysMs[seen-1] > float64(awaitedFor.Milliseconds()/3)
+	isOverloaded := f.slowestMs() > float64(awaitedFor.Milliseconds()/3)
 	if len(f.failures) == 0 && !isOverloaded {
 		exitWrong("%d of %d deliveries of a change were lost", missing, seen+missing)
 	}
 	fmt.Printf("  limit: %d of %d deliveries of a change did not arrive within %v\n", missing, seen+missing, awaitedFor)
+}
+
+// slowestMs is the longest time until a change had its response, or reached a watcher.
+func (f *runningFleet) slowestMs() (ms float64) {
+	for _, change := range f.changes {
+		ms = max(ms, change.responseMs)
+	}
+	for _, delayMs := range f.delaysMs {
+		ms = max(ms, delayMs)
+	}
+	return ms
 }
 
 func (f *runningFleet) delay(missing int) string {
@@ -239,7 +248,9 @@ func (f *runningFleet) consume(i int) {
 		f.lock.Lock()
 		defer f.lock.Unlock()
 		for _, host := range changedHost.FindAll(text, -1) {
-			if change, isMeasured := f.changes[string(host)]; isMeasured && !seen[string(host)] {
+			change, isMeasured := f.changes[string(host)]
+			// The event of its expiry names the host too, and is no delivery.
+			if isMeasured && !seen[string(host)] && now.Sub(change.sentAt) < awaitedFor {
 				seen[string(host)] = true
 				change.unseen--
 				f.delaysMs = append(f.delaysMs, now.Sub(change.sentAt).Seconds()*1000)
@@ -272,10 +283,9 @@ func (f *runningFleet) change() {
 		err := f.measured(hostOf(i), func() error { return clients[i%3].register(serviceOf(i), hostOf(i)) })
 		<-ticks
 		if old := i - changesKept; old >= 0 && err == nil && !f.isAwaited(hostOf(old)) {
-			err = clients[old%3].remove(serviceOf(old), hostOf(old))
-		}
-		if err != nil && f.isMeasuring.Load() {
-			f.note(err)
+			if err := clients[old%3].remove(serviceOf(old), hostOf(old)); err != nil && f.isMeasuring.Load() {
+				f.note(err)
+			}
 		}
 	}
 }
@@ -285,14 +295,18 @@ func (f *runningFleet) measured(host string, register func() error) error {
 	if !f.isMeasuring.Load() {
 		return register()
 	}
-	change := &measuredChange{sentAt: time.Now(), unseen: f.watchersPerChange}
+	change := &measuredChange{sentAt: time.Now(), responseMs: math.Inf(1), unseen: f.watchersPerChange}
 	f.lock.Lock()
 	f.changes[host] = change
 	f.lock.Unlock()
 	err := register()
 	f.lock.Lock()
 	defer f.lock.Unlock()
-	change.isAcknowledged = err == nil
+	change.responseMs = time.Since(change.sentAt).Seconds() * 1000
+	if err != nil {
+		delete(f.changes, host)
+		f.failures = append(f.failures, err)
+	}
 	return err
 }
 
