@@ -22,6 +22,13 @@ test("reads and writes have limits of their own, which the headers tell", async 
   expect(write.status).toBe(429);
 });
 
+test("an operator's change counts as a write", async () => {
+  const { ask, register } = await serve({ rates: { reads: 0, writes: 0.1 } });
+  await register("a1");
+  const body = { weight: 0, reason: "canary" };
+  expect((await ask("PUT", "/v1/services/web/instances/a1/override", { body })).status).toBe(429);
+});
+
 test("renewals, deregistrations and health checks are never limited", async () => {
   const { ask, get, register } = await serve({ rates: { reads: 0.1, writes: 0.1 } });
   await register("a1");

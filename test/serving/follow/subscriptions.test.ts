@@ -88,6 +88,14 @@ test("an election sends nobody away; a member that stays without a leader does, 
   expect(returned).toEqual(["cutOff"]);
 });
 
+test("a long poll is refused when its token is removed", async () => {
+  const { core } = localCore({ tokens: [aToken("a"), aToken("b")] });
+  const caller = core.identify(aRequest(new PassThrough(), "a"), policies.discover);
+  const poll = waitFor(caller, { awaited: [{ namespace: "default", service: "web" }], waitMs: 60_000 });
+  core.setTokens([aToken("b")]);
+  await expect(poll).rejects.toThrow("The token is no longer valid");
+});
+
 test("a long poll is refused, and not answered, when the member finds its state wrong", async () => {
   const { core } = localCore();
   const caller = core.identify(aRequest(new PassThrough()), policies.discover);
