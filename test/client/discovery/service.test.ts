@@ -5,8 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Registry } from "../../../src/client/registry.ts";
+import { SavedLists } from "../../../src/client/discovery/saved-lists.ts";
 import type { Service } from "../../../src/client/discovery/service.ts";
 import { TestRegistry } from "../../../src/client/testing.ts";
+import { anInstance } from "../../support/client-instance.ts";
 import { startClient as start } from "../../support/client-registry.ts";
 import { HandClock } from "../../support/hand-clock.ts";
 
@@ -109,11 +111,14 @@ test("a member that is silent for 4.5 s is frozen, and the watch goes on at anot
 });
 
 test("a member that is cut off from the others is left, and its list is as old as it says", async () => {
-  const { fake, registry } = await start(3);
+  const clock = new HandClock();
+  const { fake, registry } = await start(3, {}, { clock });
   fake.put("echo", "e1");
   const echo = await registry.service("echo").ready();
+  await clock.advance(4_000);
+  fake.staleMs.set("n1", 2_900);
   fake.broadcast({ type: "sync", revision: 1, staleMs: 2_900 });
-  await expect.poll(() => echo.state.ageMs).toBeLessThan(10_000);
+  await expect.poll(() => echo.state.ageMs).toBe(2_900);
   expect(fake.openWatches).toEqual(["n1"]);
   fake.staleMs.set("n2", 9_000);
   fake.broadcast({ type: "sync", revision: 1, staleMs: 3_100 });
@@ -172,6 +177,18 @@ test("a process that starts without any member begins with the list on disk, unt
   await fake.revive("n1");
   await expect.poll(() => [ids(echo), echo.state.source]).toEqual(["e1 e2", "watch"]);
   await expect.poll(() => damaged.state.source).toBe("watch");
+});
+
+test("services of the same name in two namespaces have their own lists on disk", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-lists-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const lists = new SavedLists(folder);
+  const namespaces = ["prod", "staging"];
+  for (const namespace of namespaces)
+    lists.save({ namespace, name: "echo" }, [anInstance({ id: namespace })], []);
+  await lists.close();
+  for (const namespace of namespaces)
+    expect(await lists.load({ namespace, name: "echo" })).toMatchObject({ instances: [{ id: namespace }] });
 });
 
 test("waiting for a list ends at its limit and says why, or with the signal", async () => {

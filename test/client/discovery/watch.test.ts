@@ -1,4 +1,6 @@
+import { Readable } from "node:stream";
 import { expect, test } from "vitest";
+import { linesOf } from "../../../src/client/discovery/watch.ts";
 import { startClient as start } from "../../support/client-registry.ts";
 
 test("a watch shows each change once and in order, across members that die", async () => {
@@ -22,6 +24,11 @@ test("a watch shows each change once and in order, across members that die", asy
   abort.abort(reason);
   expect(await reading).toBe(reason);
   await expect.poll(() => fake.openWatches).toEqual([]);
+});
+
+test("lines and characters that are split between chunks arrive whole", async () => {
+  const chunks = [...Buffer.from("Zürich\n杭州\n")].map((byte) => Buffer.of(byte));
+  expect(await Array.fromAsync(linesOf(Readable.from(chunks), () => {}))).toEqual(["Zürich", "杭州"]);
 });
 
 test("a watch that is refused says why", async () => {

@@ -37,6 +37,31 @@ test("a leader that cannot renew stops before its lease ends", async () => {
   await another.close();
 });
 
+test("after a renewal too, a leader stops before its lease ends", async () => {
+  const { clock, fake, registry, another } = await start();
+  const renewals = (): number => fake.requests("POST", "/v1/renewals").length;
+  fake.misbehave = ({ method }) => (method === "POST" && renewals() > 1 ? "hang" : undefined);
+  const leadership = await registry.elect("nightly", { ttlMs: 10_000 });
+  // The first renewal is sent within 50 ms. The second one shows that the first was acknowledged.
+  await clock.advance(100);
+  await expect.poll(() => clock.advance(0).then(renewals)).toBe(2);
+  await clock.advance(8_900);
+  expect(leadership.signal.aborted).toBe(false);
+  await clock.advance(50);
+  expect(leadership.signal.aborted).toBe(true);
+  await another.close();
+});
+
+test("a leader that resigns after it was replaced leaves the claim of its successor", async () => {
+  const { fake, registry, another } = await start();
+  const first = await registry.elect("nightly");
+  fake.expire("nightly:leader", "leader");
+  const second = await another.elect("nightly", { ttlMs: 600_000 });
+  await first.close();
+  expect(fake.get("nightly:leader", "leader")).toMatchObject({ incarnation: second.token });
+  await another.close();
+});
+
 test("a leader that the registry does not know any more is none", async () => {
   const { clock, fake, registry, another } = await start();
   const leadership = await registry.elect("nightly");
