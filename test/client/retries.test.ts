@@ -16,9 +16,11 @@ test.each([
 });
 
 test("a client stays with one member as long as it works", () => {
-  const members = new Members(["http://a", "http://b/"], new HandClock(), first);
+  let draw = 0;
+  const members = new Members(["http://a", "http://b/"], new HandClock(), () => draw);
   expect(members.pick()).toBe("http://a");
   members.succeeded("http://a");
+  draw = 0.9;
   expect(members.pick()).toBe("http://a");
 });
 
@@ -30,6 +32,10 @@ test("a member that failed is left alone for a while, and longer each time", asy
   members.failed("http://b");
   await clock.advance(500);
   members.failed("http://a");
+  expect(members.pick()).toBe("http://b");
+  members.succeeded("http://b");
+  await clock.advance(100);
+  members.failed("http://b");
   expect(members.pick(), "the second rest of a is longer, so b is back first").toBe("http://b");
 });
 
@@ -41,6 +47,8 @@ test("when all members are resting, the one that rests the shortest is asked", a
   members.failed("http://b");
   members.failed("http://c");
   expect(members.pick()).toBe("http://a");
+  members.failed("http://a");
+  expect(members.pick()).toBe("http://c");
 });
 
 test("clients with the same list begin at different members", () => {
@@ -52,11 +60,7 @@ test("clients with the same list begin at different members", () => {
 test("the budget lets a burst of retries pass, then no more than calls and time have earned", async () => {
   const clock = new HandClock();
   const budget = new RetryBudget(clock, { perCall: 0.5, perSecond: 1, max: 3 });
-  const takeAll = (): number => {
-    let taken = 0;
-    while (budget.take()) taken += 1;
-    return taken;
-  };
+  const takeAll = (): number => Array.from({ length: 10 }, () => budget.take()).filter(Boolean).length;
   expect(takeAll()).toBe(3);
   budget.noteCall();
   expect(takeAll()).toBe(0);

@@ -259,8 +259,8 @@ test.each(fetches)("with $name, a POST goes on when its connection is refused", 
 test("a POST is not repeated when its open connection becomes unreachable", async () => {
   const cause = Object.assign(new Error("read EHOSTUNREACH"), { code: "EHOSTUNREACH", syscall: "read" });
   const fetch = () => Promise.reject(new TypeError("fetch failed", { cause }));
-  const { echo, attempts } = await start({ a: { port: 1 }, b: { port: 2 } }, {}, { fetch });
-  await expect(echo.fetch("/", post)).rejects.toMatchObject({ outcome: "unknown" });
+  const { echo, attempts, settled } = await start({ a: { port: 1 }, b: { port: 2 } }, {}, { fetch });
+  await expect(settled(echo.fetch("/", post))).rejects.toMatchObject({ outcome: "unknown" });
   expect(attempts).toHaveLength(1);
 });
 

@@ -269,19 +269,21 @@ test("the health check sets the status, before the registration and afterwards",
     () => "starting",
     () => true,
     () => Promise.reject(new Error("no database")),
+    () => true,
     () => new Promise(() => {}),
     () => true,
   ];
   await registry.register({ service: "echo", id: "e1", port: 80, health: () => answers.shift()?.() ?? true });
   const status = (): string | undefined => fake.get("echo", "e1")?.status;
   expect(status()).toBe("starting");
-  for (const expected of ["up", "down"]) {
+  for (const expected of ["up", "down", "up"]) {
     await clock.advance(5_000);
     await expect.poll(status).toBe(expected);
   }
-  await clock.advance(5_000);
-  // The check that hangs counts as a failure after 5 s, which changes nothing.
+  // The check that hangs counts as a failure after 5 s.
   await clock.advance(10_000);
+  await expect.poll(status).toBe("down");
+  await clock.advance(5_000);
   await expect.poll(status).toBe("up");
 });
 
