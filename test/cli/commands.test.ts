@@ -598,6 +598,15 @@ test("inspect of what is not there, or is neither a folder nor a backup, is told
   );
 });
 
+test("a damaged backup is not written to standard output", async () => {
+  const { url } = await fakeApi(() => ({ body: "half a backup" }));
+  expect(await rollcall("backup", "-", "-s", url)).toEqual({
+    status: 1,
+    printed: "",
+    noted: expect.stringContaining("is not a backup, or it is damaged"),
+  });
+});
+
 test("a backup to where no file can be made is refused in a sentence", async () => {
   const { url } = await fakeApi(() => ({ body: "what a member sends" }));
   const file = join(tmpdir(), "rollcall-no-such-folder", "registry.backup");
@@ -635,6 +644,44 @@ test("an instance can be named as messages write it", async () => {
   const { status, noted } = await rollcall("drain", "web", "-s", url);
   expect(status).toBe(2);
   expect(noted).toContain("the id is missing: web/ID");
+});
+
+test("an override ends after the time of --for", async () => {
+  const { url, member, register, get } = await serve();
+  await register("a1", { ttlMs: 600_000 });
+  await rollcall("override", "web/a1", "--weight", "7", "--reason", "canary", "--for", "1m", "-s", url);
+  member.advance(59_000);
+  expect((await get("/v1/services/web/instances")).json.instances).toMatchObject([{ weight: 7 }]);
+  member.advance(2_000);
+  expect((await get("/v1/services/web/instances")).json.instances).toMatchObject([{ weight: 1 }]);
+});
+
+test("keys delete --prefix leaves a key that has changed since it was listed, and names it", async () => {
+  const keys = [
+    { key: "a1", revision: 4 },
+    { key: "a2", revision: 5 },
+  ];
+  const { url } = await fakeApi((question) => {
+    if (question.startsWith("GET")) return { body: { keys } };
+    return question.endsWith("key=a2&ifRevision=5")
+      ? { status: 412, body: { detail: "It has revision 6." } }
+      : { body: { revision: 7 } };
+  });
+  expect(await rollcall("keys", "delete", "etcd", "a", "--prefix", "--yes", "-s", url)).toEqual({
+    status: 1,
+    printed: "1 of 2 keys deleted.\n",
+    noted: expect.stringMatching(/a2: .*It has revision 6/),
+  });
+});
+
+test("watch asks for the changes after the revision of --after", async () => {
+  // The refusal ends the command.
+  const { url, asked } = await fakeApi(() => ({
+    status: 400,
+    body: { code: "invalid_argument", retryable: false },
+  }));
+  await rollcall("watch", "web", "--prefix", "pay", "--after", "7", "-s", url);
+  expect(asked).toContain("GET /v1/watch?service=web&prefix=pay&afterRevision=7");
 });
 
 test("services that were stopped are hidden, and those whose last instance expired are not", async () => {

@@ -144,6 +144,15 @@ test("a damaged file of logins gives a warning without its content, and the next
   expect(await rollcall("services", "-s", world.url)).toMatchObject({ status: 0, noted: "" });
 });
 
+test("logout --token ends that login, and keeps the saved one", async () => {
+  const world = await withIssuer();
+  await logIn(world);
+  const bob = await world.logIn({ sub: "bob" });
+  await rollcall("logout", "--token", bob, "-s", world.url);
+  expect(await world.works(bob)).toBe(false);
+  expect((await rollcall("services", "-s", world.url)).status).toBe(0);
+});
+
 test("logout forgets the login even if no member responds, and says that it may still be valid", async () => {
   const world = await withIssuer();
   await logIn(world);

@@ -55,6 +55,14 @@ test("without --yes and without a terminal, drain shows what would happen and ch
   expect(await statuses(url)).toBe("up up up");
 });
 
+test.each(["deregister", "override --status down --reason disk", "override --weight 0 --reason disk"])(
+  "%s warns before it takes out the last instance of a service",
+  async (line) => {
+    const { noted } = await rollcall(...line.split(" "), "--host", "10.0.0.1", "-s", await twoHosts());
+    expect(noted).toContain("solo has no other instance that is up");
+  },
+);
+
 test.each([
   ["--host", "10.0.0.1"],
   ["--zone", "eu"],

@@ -107,6 +107,15 @@ test("a write waits for an election", async () => {
   expect(asked.filter((question) => question.startsWith("DELETE"))).toHaveLength(4);
 });
 
+test("a rate limit that outlasts the command gives the exit status for trying again", async () => {
+  const { url } = await fakeApi(() => ({
+    status: 429,
+    body: { code: "rate_limited", detail: "too many reads", retryable: true, outcome: "none" },
+  }));
+  const ended = await onFakeClock("namespaces", "-s", url, "--timeout", "2s");
+  expect(ended).toMatchObject({ status: 5, noted: expect.stringContaining("too many reads") });
+});
+
 test("a write that nobody has confirmed in time may have taken effect", async () => {
   const { url } = await fakeApi(() => ({ instead: "break" }));
   const { status, noted } = await onFakeClock(...clear, "-s", url, "--timeout", "300ms");

@@ -107,6 +107,10 @@ test("run reports a refused registration once, however often it tries", async ()
   expect(output().match(/Not registered yet/g)).toHaveLength(1);
 });
 
+test("a program that a signal has killed has the exit status that a shell would report", async () => {
+  expect(await new ChildProgram("sh", ["-c", "kill -KILL $$"]).exited).toBe(137);
+});
+
 test("a program that does not exist is reported", async () => {
   const { exited, printed } = await startRun((await servedMember()).url, { program: ["/no/program"] });
   await printed("/no/program cannot be started");
