@@ -205,7 +205,11 @@ const local = [
     `the encodings of ${size(framedBytesMax)} of changes`,
     "protocols/native/watch/frames.ts",
   ],
-  ["Logins that wait for an issuer", "64 for each issuer", "serving/logins/exchange.ts"],
+  [
+    "Logins that wait for an issuer",
+    "For each issuer: 64 sign-ins, and 500 JWTs (5 % of `--requests-max`, at least 64). Three quarters of the JWTs may wait for a new key",
+    "serving/logins/exchange.ts",
+  ],
   ["Record of clients and consumers", "[Teams](#teams)", "serving/clients/clients.ts"],
   [
     "Indexes of the gateways, and the schedule of checks",
