@@ -105,7 +105,9 @@ test("every example in http-api.md prints what the page shows", async (context) 
   await runHere(`PUT ${one}`);
   const isMeasured = async (): Promise<boolean> => {
     const answers = [await runHere("GET /v1/cluster"), await runHere("GET /v1/activity")].join();
-    return !/"(?:eventLoopLagMs|peerTls)":null/.test(answers) && /"commitMs":\d/.test(answers);
+    return (
+      !/"(?:eventLoopLagMs|peerTls)":null|"cause":"unknown"/.test(answers) && /"commitMs":\d/.test(answers)
+    );
   };
   await waitFor(isMeasured, { what: "the members have measured what the page shows" });
 
@@ -115,6 +117,8 @@ test("every example in http-api.md prints what the page shows", async (context) 
     if (call !== `PUT ${one}`) await runHere(`PUT ${one}`);
     if (before[call] !== undefined) await runHere(before[call]);
     if (call.endsWith("/listeners")) await listenAt(nacosPort);
+    // Until then, the other voters could not stop, which the page does not show.
+    if (call.endsWith("/promote")) await waitFor(isMeasured, { what: "n4 has confirmed its connections" });
     const printed = await waitFor(
       async () => {
         const answer = await runHere(call);
