@@ -280,15 +280,17 @@ async function forkedCluster() {
 }
 
 /** Starts n1, which must exit and keep its folder. After its next start, doctor must say `diagnosis`. */
-async function expectWithdrawal(cluster: TestCluster, logged: string, diagnosis: string): Promise<void> {
+async function expectWithdrawal(
+  cluster: TestCluster,
+  logged: string,
+  diagnosis: string | RegExp,
+): Promise<void> {
   const n1 = cluster.member("n1");
   n1.start();
   await expect.poll(() => n1.log).toContain(logged);
   expect((await n1.ended()).code).toBe(1);
   n1.start();
-  await expect
-    .poll(async () => JSON.stringify(await problemsAt([cluster.member("n2")])))
-    .toContain(diagnosis);
+  await expect.poll(async () => JSON.stringify(await problemsAt([cluster.member("n2")]))).toMatch(diagnosis);
   await expect.poll(() => existsSync(join(n1.settings.dataFolder, "wrong-state.1", "wal"))).toBe(true);
 }
 
@@ -305,10 +307,12 @@ test.for(["the same", "a later"])(
   },
 );
 
-test("if other entries have taken the terms and indexes of the lost ones, the state hashes show the fork", async () => {
+test("if other entries have taken the terms and indexes of the lost ones, their times or the state hashes show the fork", async () => {
   const { cluster, n3, lostIndex } = await forkedCluster();
   for (let index = 0; index < lostIndex; index++) expect(await put(cluster, n3, `other${index}`)).toBe(201);
-  await expectWithdrawal(cluster, "this member differs from the majority", "state_differs");
+  // The logs conflict if the other entries have earlier times than the lost ones. Otherwise only the states differ.
+  const diagnosis = /have lost acknowledged writes|state_differs/;
+  await expectWithdrawal(cluster, "this member differs from the majority", diagnosis);
 });
 
 test("if the member with the lost entries is elected before any other write, all members get them back", async () => {

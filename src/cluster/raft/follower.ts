@@ -163,8 +163,11 @@ export class Follower {
     // Only a conflict cuts the log. After a delayed, shorter message, entries from a later one must stay.
     const first = entries.find((entry) => !log.has(entry));
     if (first !== undefined) {
-      if (first.clusterTime < log.clusterTimeAt(first.index - 1))
-        return this.#node.ignore(message, "cluster time decreases");
+      // Time never decreases along the leader's log. So its previous entry is not ours, although term and index are equal.
+      if (first.clusterTime < log.clusterTimeAt(first.index - 1)) {
+        const { term, index } = message.entries[message.entries.indexOf(first) - 1] ?? message.previous;
+        return this.#node.event({ kind: "logConflicts", leader: message.from, theirs: { term, index } });
+      }
       this.#node.append(entries.slice(entries.indexOf(first)));
     }
     const matched = previousIndex + entries.length;

@@ -15,9 +15,9 @@ function follower() {
     },
   });
   network.bootstrap(["n1", "n2", "n3"]);
-  const commit = (index: number): void => {
+  const commit = (index: number, clusterTime = 0): void => {
     const previous = { term: index === 2 ? 1 : 2, index: index - 1 };
-    const entry = { kind: "command", term: 2, index, clusterTime: 0, payload: text("x") } as const;
+    const entry = { kind: "command", term: 2, index, clusterTime, payload: text("x") } as const;
     network.deliver({ ...fromLeader, type: "append", previous, entries: [entry], commit: index });
     network.store("n1");
   };
@@ -49,6 +49,21 @@ test("a read index below the commit index proves that the leader has lost entrie
   expect([ids.length, conflicts]).toEqual([2, []]);
   reply(ids[1]!, 2);
   expect(conflicts).toEqual([3]);
+});
+
+test("an entry with an earlier time than the one before it proves that the leader has another log", () => {
+  const { conflicts, commit } = follower();
+  commit(4, 100);
+  commit(5, 99);
+  expect(conflicts).toEqual([4]);
+});
+
+test("an equal time, and a late copy of an earlier entry, prove nothing", () => {
+  const { conflicts, commit } = follower();
+  commit(4, 100);
+  commit(5, 100);
+  commit(3, 0);
+  expect(conflicts).toEqual([]);
 });
 
 test("a few late heartbeats cause no request", () => {
