@@ -9,7 +9,7 @@ import { languageOf, manualAddress, type Manual, type ManualPage } from "../../s
 const folder = fileURLToPath(new URL("../../src/manual/", import.meta.url));
 
 /** These only lead readers of the repository from an old address to the pages that have its text. */
-const signposts = ["operations.md", "secured-cluster.md"];
+export const signposts = ["operations.md", "secured-cluster.md"];
 
 /** Provides the module `virtual:manual`. */
 export const manualPlugin: Plugin = {

@@ -22,7 +22,7 @@ test("the console works below a path of a proxy, over http and with another host
   await expectShown(page.getByText(/^Done/));
   await page.goto(`${url}/`);
   await page.getByRole("link", { name: "Manual", exact: true }).click();
-  await page.getByRole("article").getByRole("link", { name: "Operations" }).click();
+  await page.getByRole("article").getByRole("link", { name: "Members", exact: true }).click();
   await expectShown(page.getByRole("heading", { name: "Replace a member" }));
   await page.goto(`${url}/docs`);
   await expectShown(page.getByRole("heading", { name: "Rollcall: the HTTP API" }));
