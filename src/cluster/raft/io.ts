@@ -206,7 +206,8 @@ export type RaftEvent =
   | { readonly kind: "recovered"; readonly index: Index }
   /**
    * The leader's log has `theirs`, or will have it next, where this member has committed another entry. A majority has
-   * lost acknowledged entries, and has gone on without them. This member can never follow it.
+   * lost acknowledged entries, and has gone on without them. This member can never follow it. If only the times of the
+   * entries show the conflict, this member's entry may be uncommitted.
    */
   | { readonly kind: "logConflicts"; readonly leader: NodeId; readonly theirs: EntryId };
 
