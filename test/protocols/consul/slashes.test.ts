@@ -169,6 +169,16 @@ test("a transaction waits for a lock that was taken through the same path", asyn
   ]);
 });
 
+test("a session cannot take both spellings, so one release frees its lock", async () => {
+  const { ask, lockAs } = await serveKeys("other");
+  const holder = await lockAs("admin");
+  await holder("q//lock");
+  const [{ Session }] = (await ask("GET", "/kv/q/lock")).json as [{ Session: string }];
+  const again = await ask("PUT", "/txn", "admin", [{ KV: { Verb: "lock", Key: "q//lock", Session } }]);
+  expect([again.status, await holder("q//lock", "release")]).toEqual([409, true]);
+  expect(await (await lockAs("admin"))("q//lock")).toBe(true);
+});
+
 test("a lock waits for the lock delay of its other spelling", async () => {
   const { ask, lockAs } = await serveKeys("other");
   await (

@@ -272,7 +272,7 @@ function find({ view }: Caller, name: string): Entry | null {
   return key === null ? null : entryOf(key);
 }
 
-/** Whether another client has the other spelling: it holds the key that this change locks, or has the key that a `cas` creates. */
+/** Whether the other spelling prevents the change: it is locked, for a new lock, or it exists, for a `cas` that creates a key. */
 function isTakenElsewhere(
   caller: Caller,
   { verb, otherSpelling, session }: Change,
@@ -280,14 +280,14 @@ function isTakenElsewhere(
 ): boolean {
   const other = otherSpelling === undefined ? null : storedKey(caller, otherSpelling);
   if (other === null) return false;
-  return verb === "lock"
-    ? isLockedAgainst(session, caller, entryOf(other))
-    : verb === "cas" && present === null;
+  // Also if the same session holds it, because a release frees only one key.
+  if (verb === "lock") return present?.session !== session && isLocked(caller, entryOf(other));
+  return verb === "cas" && present === null;
 }
 
-/** Whether another session holds the key, or its lock delay has not passed. */
-function isLockedAgainst(session: string, caller: Caller, entry: Entry): boolean {
-  return entry.session === "" ? delayMsOf(caller, entry) > 0 : entry.session !== session;
+/** Whether a session holds the key, or its lock delay has not passed. */
+function isLocked(caller: Caller, entry: Entry): boolean {
+  return entry.session !== "" || delayMsOf(caller, entry) > 0;
 }
 
 function isOtherUnchanged(caller: Caller, { otherSpelling }: Change): readonly Comparison[] {
@@ -313,8 +313,7 @@ function decide(caller: Caller, change: Change, present: Entry | null): Decision
       if (lease === null) return new RollcallError("unavailable", `invalid session "${session}"`);
       const { lockDelayMs } = sessionDataOf(lease);
       if (present?.session === session) return write(caller, change, present, { lockDelayMs });
-      if (present !== null && isLockedAgainst(session, caller, present))
-        return refusal(change, "is locked already");
+      if (present !== null && isLocked(caller, present)) return refusal(change, "is locked already");
       return write(caller, change, present, {
         session,
         lockDelayMs,
