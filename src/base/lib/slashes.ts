@@ -9,6 +9,11 @@ export function nameWithSingleSlashes(name: string): string {
   return withSingleSlashes(`/${name}`).slice(1);
 }
 
+/** Whether `nameWithSingleSlashes` would change this name. */
+export function hasDoubledSlash(name: string): boolean {
+  return name.startsWith("/") || name.includes("//");
+}
+
 /** The rest of `path` as it was written. `prefix` is its beginning with single slashes, and ends with one. */
 export function restAfter(prefix: string, path: string): string {
   const segments = prefix.split("/").length - 2;

@@ -4,7 +4,7 @@
  * its slashes if it is stored with them. `keys/spelling.ts` does the same for keys.
  */
 
-import { nameWithSingleSlashes } from "../../base/lib/slashes.ts";
+import { hasDoubledSlash, nameWithSingleSlashes } from "../../base/lib/slashes.ts";
 import type { Handler } from "../../serving/listeners/http/endpoint.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { serviceResource } from "../../serving/access/rights.ts";
@@ -38,6 +38,6 @@ export function withMeantName(path: string, handle: Handler<ConsulCall>): Handle
   };
   return (call) => {
     const written = call.names[kind] ?? "";
-    return written.startsWith("/") || written.includes("//") ? choose(call, written) : handle(call);
+    return hasDoubledSlash(written) ? choose(call, written) : handle(call);
   };
 }

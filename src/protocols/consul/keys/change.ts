@@ -272,7 +272,7 @@ function find({ view }: Caller, name: string): Entry | null {
   return key === null ? null : entryOf(key);
 }
 
-/** Whether the other spelling prevents the change: it is locked, for a new lock, or it exists, for a `cas` that creates a key. */
+/** A new lock fails while the other spelling is locked. A `cas` creates no key while the other spelling exists. */
 function isTakenElsewhere(
   caller: Caller,
   { verb, otherSpelling, session }: Change,

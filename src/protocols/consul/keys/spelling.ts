@@ -3,7 +3,7 @@
  * slashes. It means the spelling that is stored, and the written one if both are.
  */
 
-import { nameWithSingleSlashes } from "../../../base/lib/slashes.ts";
+import { hasDoubledSlash, nameWithSingleSlashes } from "../../../base/lib/slashes.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { keyResource } from "../../../serving/access/key-resources.ts";
 import { keyRoots, prefixRange, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
@@ -25,8 +25,7 @@ export function writtenName({ names }: ConsulCall): string {
 }
 
 export function asWritten(name: string): MeantKey {
-  const isDoubled = name.startsWith("/") || name.includes("//");
-  return isDoubled ? { name, otherSpelling: nameWithSingleSlashes(name) } : { name };
+  return hasDoubledSlash(name) ? { name, otherSpelling: nameWithSingleSlashes(name) } : { name };
 }
 
 export function meantKey(call: ConsulCall): MeantKey {
@@ -57,6 +56,7 @@ function keepsSlashes(call: ConsulCall, written: string, single: string): boolea
 export function keyOfLock(call: ConsulCall, session: string): MeantKey {
   const { caller } = call;
   const key = hasOlderMember(caller) ? asWritten(writtenName(call)) : meantKey(call);
+  if (key.otherSpelling === undefined) return key;
   const isHeld = ({ name }: MeantKey): boolean =>
     storedKey(caller, name)?.lease === keyRoots.consul + session;
   return [key, otherKey(key)].find(isHeld) ?? key;
