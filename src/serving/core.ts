@@ -71,11 +71,7 @@ export class MemberCore implements ServingCore {
   readonly logger: Logger;
   readonly metrics: CoreOptions["metrics"];
   readonly random: () => number;
-  readonly limits: {
-    readonly watch: WatchLimits;
-    readonly presence: PresenceLimits;
-    readonly requestsMax: number;
-  };
+  readonly limits: Core["limits"];
   readonly traits: ProtocolTraits;
   readonly overload: Overload;
   readonly clients: Clients;

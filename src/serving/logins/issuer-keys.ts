@@ -12,7 +12,7 @@ export type KeySet = ReturnType<typeof createLocalJWKSet>;
 /** The shortest time between two loads that JWTs with unknown keys can cause. */
 const reloadMs = 1_000;
 
-/** Of the logins that may wait for the issuer. So JWTs with an unknown key cannot keep out those with a known key. */
+/** JWTs with an unknown key may fill only this share of the queue, so that those with a known key still find room. */
 const shareForNewKeys = 0.75;
 
 export class IssuerKeys {
