@@ -9,7 +9,7 @@ import { expect, onTestFinished, test } from "vitest";
 const script = join(import.meta.dirname, "../../scripts/prune-libraries.ts");
 
 /** `packages`: the names that each package depends on, by its folder. */
-function prune(packages: Readonly<Record<string, readonly string[]>>) {
+function prune(packages: Readonly<Record<string, readonly string[]>>, platform = "linux-x64") {
   const cwd = mkdtempSync(join(tmpdir(), "rollcall-prune-"));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   for (const [place, names] of Object.entries(packages)) {
@@ -19,7 +19,7 @@ function prune(packages: Readonly<Record<string, readonly string[]>>) {
     writeFileSync(join(cwd, place, "package.json"), JSON.stringify(manifest));
     for (const file of ["LICENSE", "lib/code.js"]) writeFileSync(join(cwd, place, file), "");
   }
-  const { stderr } = spawnSync(process.execPath, [script, cwd], { encoding: "utf8" });
+  const { stderr } = spawnSync(process.execPath, [script, cwd, platform], { encoding: "utf8" });
   return { stderr, left: (name: string) => globSync(`**/${name}`, { cwd }).toSorted() };
 }
 
@@ -45,4 +45,19 @@ test("nothing is deleted in a folder without level (long)", () => {
   const { stderr, left } = prune({ "": ["express"], "node_modules/express": [] });
   expect(stderr).toMatch(/^Error: level is not installed/m);
   expect(left("code.js")).toHaveLength(2);
+});
+
+test.for([
+  ["linux-arm64", "linux-arm64"],
+  ["darwin-arm64", "darwin-x64+arm64"],
+])("for %s, LevelDB keeps only the binary %s (long)", ([platform, kept]) => {
+  const prebuilds = "node_modules/classic-level/prebuilds";
+  const all = ["android-arm64", "darwin-x64+arm64", "linux-arm", "linux-arm64", "linux-x64"];
+  const packages = {
+    "": ["level"],
+    "node_modules/level": ["classic-level"],
+    "node_modules/classic-level": [],
+    ...Object.fromEntries(all.map((name) => [`${prebuilds}/${name}`, []])),
+  };
+  expect(prune(packages, platform).left("prebuilds/*")).toEqual([`${prebuilds}/${kept}`]);
 });
