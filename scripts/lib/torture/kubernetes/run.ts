@@ -1,5 +1,6 @@
 /** `./scripts/torture kubernetes`: takes the chart through its first month, and prints what each step cost the clients. */
 
+import type { ExecFileException } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,7 +31,7 @@ ${Object.entries(steps)
   --count N          how many upgrades, and how many rounds of evictions; 1 by default
   --set NAME=VALUE   a value for the installation, such as sharedMachines=true on a cluster with fewer than five nodes
 
-Exits with status 1 if a client does not recover, or a step costs more than it may:
+Exits with status 1 if a client does not recover, doctor finds a problem after a step, or a step costs more than it may:
 
   nothing       no HTTP request fails, no client's writes pause for over a second, and no provider leaves
   requests      no acknowledged write is lost, and a provider leaves only if it gave up its own lease
@@ -140,13 +141,20 @@ async function play(release: Release, names: readonly string[], logs: string): P
     say(`${release.members} voters are ready`);
     const report = await endStep(aftermathMs);
     writeFileSync(join(logs, `${name}.json`), JSON.stringify(report, null, 2));
-    const broken = brokenLimits(report, cost);
+    const broken = [...brokenLimits(report, cost), ...(await complaintsOfDoctor(release))];
     for (const line of [...linesOf(report), ...broken.map((limit) => `FAILED: ${limit}`)])
       console.log(`  ${line}`);
     if (broken.length === 0) passed += 1;
   }
   console.log(`\n${passed} of ${names.length} steps passed in ${Math.round(process.uptime())} s`);
   return passed === names.length;
+}
+
+function complaintsOfDoctor(release: Release): Promise<readonly string[]> {
+  return release.plugin("run", "doctor").then(
+    () => [],
+    (error: unknown) => [`${messageOf(error)}\n${(error as ExecFileException).stdout ?? ""}`],
+  );
 }
 
 function printError(error: unknown): false {
