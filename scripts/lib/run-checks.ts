@@ -39,9 +39,15 @@ const longFiles = [
   "links/nacos",
   "links/nacos-versions",
   "protocols/consul/simultaneous",
+  "protocols/consul/translation/round-trip",
+  "protocols/split-weights",
+  "serving/listeners/acceptor",
   // Minutes of simulated time, or many random logs.
+  "agent/uplink",
+  "client/provider/model",
   "cluster/replica/bad-days",
   "cluster/replica/ordinary-days",
+  "cluster/replica/tolerance",
   "links/simulation",
   "member/probes/holds",
   "member/probes/simulation",
@@ -53,12 +59,16 @@ const longFiles = [
   // Real processes.
   "cli/process",
   "cli/supervisor/run",
+  "client/manual",
   "client/package",
   "cluster/storage/kill",
+  "cluster/storage/open-member",
   "cluster/transport/failures",
   "cluster/transport/tls",
   "links/gate",
   // Waits in real time.
+  "client/provider/shutdown",
+  "links/link",
   "serving/logins/key-rotation",
 ];
 const withoutLongFiles = longFiles.map((name) => `--exclude=test/${name}.test.ts`);
