@@ -14,8 +14,6 @@ import { waitFor } from "../support/wait-for.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { build, startAs, tokenFlags, tokensFor } from "./clients.ts";
 
-const timeout = 400_000;
-
 /** `listeners`: by port, the lines of its section. */
 function startHaproxy({ folder }: TestCluster, listeners: ReadonlyMap<number, readonly string[]>): void {
   const defaults = [
@@ -68,7 +66,6 @@ test.for([
   ["roundrobin", 100_000],
 ] as const)(
   "behind `balance %s`, Node clients spread out after a rolling restart, and no instance leaves",
-  { timeout },
   async ([balance, withinMs], context) => {
     needs(context, "haproxy");
     const cluster = await TestCluster.start({ flags: steadyLeader });
@@ -120,100 +117,92 @@ test.for([
   },
 );
 
-test(
-  "clients of other registries move if that is safe for them, and no instance leaves",
-  { timeout },
-  async (context) => {
-    needs(context, "haproxy");
-    const cluster = await TestCluster.prepare({ flags: steadyLeader });
-    const tokens = tokenFlags(cluster, {
-      ...tokensFor("keys:services/", "keys:discovery/", "services:compatibility"),
-      consumer: { read: ["services", "keys:discovery/"], write: ["keys:services/"] },
-    });
-    const newPorts = async () => ({
-      nacos: await freePortRun([0, grpcPortOffset]),
-      zookeeper: await freePortRun([0]),
-      xds: await freePortRun([0]),
-    });
-    const [front, atN1, atN3] = [await newPorts(), await newPorts(), await newPorts()];
-    const listen = (ports: typeof front) =>
-      Object.fromEntries(
-        Object.entries(ports).map(([name, port]) => [`${name}-listen`, `127.0.0.1:${port}`]),
-      );
-    const [n1, n3] = [cluster.member("n1"), cluster.member("n3")];
-    n1.start({ ...tokens, ...listen(atN1) });
-    cluster.member("n2").start(tokens);
-    n3.start({ ...tokens, ...listen(atN3) });
-    await cluster.ready();
-    await n3.kill("SIGTERM");
-    // Every new connection goes to n3 while that runs.
-    const route = (name: keyof typeof front, offset = 0) =>
-      [front[name] + offset, [server(atN3[name] + offset), server(atN1[name] + offset, "backup")]] as const;
-    startHaproxy(
-      cluster,
-      new Map([route("nacos"), route("nacos", grpcPortOffset), route("zookeeper"), route("xds")]),
-    );
+test("clients of other registries move if that is safe for them, and no instance leaves", async (context) => {
+  needs(context, "haproxy");
+  const cluster = await TestCluster.prepare({ flags: steadyLeader });
+  const tokens = tokenFlags(cluster, {
+    ...tokensFor("keys:services/", "keys:discovery/", "services:compatibility"),
+    consumer: { read: ["services", "keys:discovery/"], write: ["keys:services/"] },
+  });
+  const newPorts = async () => ({
+    nacos: await freePortRun([0, grpcPortOffset]),
+    zookeeper: await freePortRun([0]),
+    xds: await freePortRun([0]),
+  });
+  const [front, atN1, atN3] = [await newPorts(), await newPorts(), await newPorts()];
+  const listen = (ports: typeof front) =>
+    Object.fromEntries(Object.entries(ports).map(([name, port]) => [`${name}-listen`, `127.0.0.1:${port}`]));
+  const [n1, n3] = [cluster.member("n1"), cluster.member("n3")];
+  n1.start({ ...tokens, ...listen(atN1) });
+  cluster.member("n2").start(tokens);
+  n3.start({ ...tokens, ...listen(atN3) });
+  await cluster.ready();
+  await n3.kill("SIGTERM");
+  // Every new connection goes to n3 while that runs.
+  const route = (name: keyof typeof front, offset = 0) =>
+    [front[name] + offset, [server(atN3[name] + offset), server(atN1[name] + offset, "backup")]] as const;
+  startHaproxy(
+    cluster,
+    new Map([route("nacos"), route("nacos", grpcPortOffset), route("zookeeper"), route("xds")]),
+  );
 
-    // These cannot be moved, so n1 asks every client that can.
-    const holders: ZooKeeperClient[] = [];
-    for (let i = 0; i < 30; i += 1) {
-      const holder = await (
-        await new ZooKeeperClient(atN1.zookeeper).start(300_000)
-      ).authenticate("any:admin");
-      await holder.create(`/held${i}`, "", flags.ephemeral);
-      holders.push(holder);
-    }
-    const programs = ["nacos/go", "nacos/java", "nacos/python", "zookeeper/curator", "zookeeper/kazoo"].map(
-      (folder) => {
-        const command = `SESSION_MS=10000 ${build(context, folder)}`;
-        const address = `127.0.0.1:${folder.startsWith("nacos") ? front.nacos : front.zookeeper}`;
-        return {
-          folder,
-          start: (token: string, what: string) => startAs(token, `${command} ${what} ${address}`),
-        };
-      },
-    );
-    const [xds, bootstrap] = [
-      build(context, "xds/go"),
-      new ShellProcess(`./scripts/rollcall --token consumer bootstrap 127.0.0.1:${front.xds}`),
-    ];
-    expect(await bootstrap.ended()).toBe(0);
-    writeFileSync(join(cluster.folder, "xds.json"), bootstrap.output);
-    await new ShellProcess(`env GRPC_XDS_BOOTSTRAP=${cluster.folder}/xds.json ${xds} xds:///names`).printed(
-      "answers from",
-    );
-    const consumers: ShellProcess[] = [];
-    for (const { folder, start } of programs) {
-      const name = folder.split("/")[1]!;
-      start("provider", `provide ${name}`);
-      consumers.push(start("consumer", "consume"));
-      await consumers.at(-1)!.printed(name);
-    }
-    const registry = new Registry({ servers: [cluster.member("n2").clientUrl], token: "admin" });
-    onTestFinished(() => registry.close());
-    const left = departures(registry);
-    const echoes = async () =>
-      (await registry.discover("echo")).instances.map(({ id, incarnation }) => [id, incarnation]);
-    const before = await echoes();
+  // These cannot be moved, so n1 asks every client that can.
+  const holders: ZooKeeperClient[] = [];
+  for (let i = 0; i < 30; i += 1) {
+    const holder = await (await new ZooKeeperClient(atN1.zookeeper).start(300_000)).authenticate("any:admin");
+    await holder.create(`/held${i}`, "", flags.ephemeral);
+    holders.push(holder);
+  }
+  const programs = ["nacos/go", "nacos/java", "nacos/python", "zookeeper/curator", "zookeeper/kazoo"].map(
+    (folder) => {
+      const command = `SESSION_MS=10000 ${build(context, folder)}`;
+      const address = `127.0.0.1:${folder.startsWith("nacos") ? front.nacos : front.zookeeper}`;
+      return {
+        folder,
+        start: (token: string, what: string) => startAs(token, `${command} ${what} ${address}`),
+      };
+    },
+  );
+  const [xds, bootstrap] = [
+    build(context, "xds/go"),
+    new ShellProcess(`./scripts/rollcall --token consumer bootstrap 127.0.0.1:${front.xds}`),
+  ];
+  expect(await bootstrap.ended()).toBe(0);
+  writeFileSync(join(cluster.folder, "xds.json"), bootstrap.output);
+  await new ShellProcess(`env GRPC_XDS_BOOTSTRAP=${cluster.folder}/xds.json ${xds} xds:///names`).printed(
+    "answers from",
+  );
+  const consumers: ShellProcess[] = [];
+  for (const { folder, start } of programs) {
+    const name = folder.split("/")[1]!;
+    start("provider", `provide ${name}`);
+    consumers.push(start("consumer", "consume"));
+    await consumers.at(-1)!.printed(name);
+  }
+  const registry = new Registry({ servers: [cluster.member("n2").clientUrl], token: "admin" });
+  onTestFinished(() => registry.close());
+  const left = departures(registry);
+  const echoes = async () =>
+    (await registry.discover("echo")).instances.map(({ id, incarnation }) => [id, incarnation]);
+  const before = await echoes();
 
-    n3.start();
-    const atTheNewMember = () =>
-      Promise.all(["nacos", "zookeeper", "xds"].map((protocol) => subscriptions(cluster, n3, protocol)));
-    // Providers and consumers on Nacos for Go and Java, the two consumers on ZooKeeper, and the one on xDS.
-    await expect.poll(atTheNewMember, { timeout: 90_000, interval: 1_000 }).toEqual([4, 2, 1]);
-    const isRegisteredAgain = async (): Promise<boolean> =>
-      (await echoes()).filter((one) => !before.some((old) => old.join() === one.join())).length === 2;
-    await waitFor(isRegisteredAgain, {
-      what: "the two providers that have moved register again",
-      everyMs: 500,
-    });
+  n3.start();
+  const atTheNewMember = () =>
+    Promise.all(["nacos", "zookeeper", "xds"].map((protocol) => subscriptions(cluster, n3, protocol)));
+  // Providers and consumers on Nacos for Go and Java, the two consumers on ZooKeeper, and the one on xDS.
+  await expect.poll(atTheNewMember, { timeout: 90_000, interval: 1_000 }).toEqual([4, 2, 1]);
+  const isRegisteredAgain = async (): Promise<boolean> =>
+    (await echoes()).filter((one) => !before.some((old) => old.join() === one.join())).length === 2;
+  await waitFor(isRegisteredAgain, {
+    what: "the two providers that have moved register again",
+    everyMs: 500,
+  });
 
-    // Consumers still hear of changes.
-    for (const { folder, start } of programs)
-      if (!/java|python/.test(folder)) start("provider", "provide later");
-    for (const consumer of consumers) await consumer.printed("later");
-    expect(left).toEqual([]);
-    expect(holders.filter(({ isClosed }) => isClosed)).toEqual([]);
-    expect(await atTheNewMember()).toEqual([5, 4, 1]);
-  },
-);
+  // Consumers still hear of changes.
+  for (const { folder, start } of programs)
+    if (!/java|python/.test(folder)) start("provider", "provide later");
+  for (const consumer of consumers) await consumer.printed("later");
+  expect(left).toEqual([]);
+  expect(holders.filter(({ isClosed }) => isClosed)).toEqual([]);
+  expect(await atTheNewMember()).toEqual([5, 4, 1]);
+});
