@@ -35,7 +35,10 @@ Exits with status 1 if a client does not recover, doctor finds a problem after a
 
   nothing       no HTTP request fails, no client's writes pause for over a second, and no provider leaves
   requests      no acknowledged write is lost, and a provider leaves only if it gave up its own lease
-  recent state  no write of an earlier step is lost`;
+  recent state  no write of an earlier step is lost
+
+Writes also pause while a node has no free CPU, and the members may then log "short of CPU". Five members and the clients
+need most of two cores, so run nothing else on such a node.`;
 
 /** Longer than the clients' leases and a usual DNS cache, so that late effects count for the step that caused them. */
 const aftermathMs = 35_000;
@@ -95,7 +98,6 @@ function parse(args: readonly string[]): Order {
   if (!Number.isInteger(count) || count < 1) throw new Error("--count must be a whole number from 1.");
   if (chosen.some((name) => !possible.includes(name)))
     throw new Error(`--steps takes ${possible.join(", ")}.`);
-  if (chosen.includes("restore")) set.unshift("environment.ROLLCALL_BACKUP_INTERVAL_MS=30000");
   const names = possible.filter((name) => chosen.includes(name));
   const old = beginsOld ? { name: oldRelease, image: oldImage } : undefined;
   return { context, names, image, old, members, count, values: set };

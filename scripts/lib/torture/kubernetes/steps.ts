@@ -68,6 +68,9 @@ export const steps: Readonly<Record<string, Step>> = {
     title: "Restore a scheduled backup",
     cost: "recent state",
     async run(release) {
+      // Only from this step on: on a node with all members, such frequent backups take the CPU that writes need.
+      await release.upgrade("environment.ROLLCALL_BACKUP_INTERVAL_MS=30000");
+      await release.untilRolledOut();
       const { clusterId } = await release.status();
       const backup = await nextBackup(release);
       say(`restoring ${backup}`);
