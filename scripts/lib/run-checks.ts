@@ -3,7 +3,7 @@
 
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { constants, tmpdir } from "node:os";
+import { availableParallelism, constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, stripVTControlCharacters } from "node:util";
 import type { FileReport } from "../../test/support/reporter.ts";
@@ -51,8 +51,10 @@ const longFiles = [
   "links/simulation",
   "member/probes/holds",
   "member/probes/simulation",
+  "protocols/common/keys/round-trip",
   "release/released-decoders",
   "serving/clients/spreading",
+  "serving/listeners/grpc/fuzz",
   "state/machine/lease-model",
   "state/machine/replay",
   "state/machine/twin",
@@ -70,10 +72,29 @@ const longFiles = [
   "client/provider/shutdown",
   "links/link",
   "serving/logins/key-rotation",
+  // Seconds of setup for a few tests: certificates, an issuer, or a process of their own that loads a whole member.
+  "agent/consent",
+  "agent/dns",
+  "cli/access/login",
+  "cli/commands/split",
+  "cli/instances/drain",
+  "cluster/transport/probe",
+  "member/credentials",
+  "member/next-start",
+  "protocols/consul/access/logins",
+  "protocols/consul/blocking",
+  "protocols/nacos/http/login",
+  "protocols/native/connections",
+  "protocols/waiting-heartbeats",
+  "serving/follow/watched-names",
+  "serving/logins/ending",
+  "serving/logins/proxy",
 ];
 const withoutLongFiles = longFiles.map((name) => `--exclude=test/${name}.test.ts`);
 /** They also leave out each test whose name ends in "(long)". */
 const withoutLongTests = String.raw`--testNamePattern=^(?!.*\(long\)$)`;
+/** With one worker for each core, the cores are idle for a tenth of the time, while tests wait for sockets and disks. */
+const withSpareWorker = `--maxWorkers=${availableParallelism() + 1}`;
 
 const steps: readonly Step[] = [
   { name: "format", what: "formatting", script: "format:check", repair: "npm run format" },
@@ -84,7 +105,7 @@ const steps: readonly Step[] = [
     name: "unit",
     what: "unit tests",
     isVitest: true,
-    tiers: { quick: { args: [...withoutLongFiles, withoutLongTests] }, all: {} },
+    tiers: { quick: { args: [...withoutLongFiles, withoutLongTests, withSpareWorker] }, all: {} },
   },
   {
     name: "simulation",
@@ -188,6 +209,8 @@ function execute(step: Step): Promise<{ status: number; output: string }> {
   const colors = isTTY ? { FORCE_COLOR: "1" } : { NO_COLOR: "1" };
   // With CI set, a missing golden file fails the test instead of being written.
   const env = {
+    // The type checker and the linter are Go programs. Fewer collections save them a quarter of their processor time.
+    GOGC: step.isVitest ? undefined : "400",
     ...process.env,
     SHORT_SIMULATION: undefined,
     TESTS_MUST_RUN: tier === "all" && isIn(tier, step) ? "1" : undefined,

@@ -18,7 +18,7 @@ const foundSeeds: readonly FoundSeed[] = [];
 /** In `./scripts/test` without --all. */
 export const isShort = process.env["SHORT_SIMULATION"] !== undefined;
 
-export const fixedSeeds: readonly SeedRun[] = [...seedsFrom(1, isShort ? 8 : 100), ...foundSeeds];
+export const fixedSeeds: readonly SeedRun[] = [...seedsFrom(1, isShort ? 4 : 100), ...foundSeeds];
 
 export function seedsFrom(first: number, count: number): readonly SeedRun[] {
   return Array.from({ length: count }, (_, i) => ({ seed: first + i, limits: {} }));
