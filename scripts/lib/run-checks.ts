@@ -72,7 +72,7 @@ const longFiles = [
   "client/provider/shutdown",
   "links/link",
   "serving/logins/key-rotation",
-  // Seconds of setup for a few tests: certificates, an issuer, or a process of their own that loads a whole member.
+  // Seconds of setup: certificates, an issuer, or a process of their own that loads a whole member.
   "agent/consent",
   "agent/dns",
   "cli/access/login",
