@@ -331,7 +331,7 @@ export function accessTokenOf(
   { name, grants }: Pick<Token, "name" | "grants">,
   secret: Secret | Pick<Login, "digest" | "person" | "expiresAt">,
 ): AccessToken {
-  // The list of clients keeps it for long. A part of Node's pool would keep the pool's whole block of 64 KiB.
+  // Copied, because the client list retains tokens, and a pooled Buffer would keep its whole 64 KiB block alive.
   const sha256 = new Uint8Array(Buffer.from(secret.digest, "hex"));
   const token = { name, sha256, rights: [], namespace: null, servicePrefix: null, grants };
   return "person" in secret ? { ...token, login: secret } : token;

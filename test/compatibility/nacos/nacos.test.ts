@@ -168,7 +168,7 @@ async function leaseEnds(cluster: TestCluster, member: MemberProcess): Promise<v
   const path = "/v1/services/other/instances/one";
   await cluster.request(member, "PUT", path, { host: "127.0.0.1", port: 1, ttlMs: 30_000 });
   const isGone = async (): Promise<boolean> => (await cluster.request(member, "GET", path)).status === 404;
-  // Cluster time stops after an election. So this member's own failure can seem to last until the registration, which
-  // then gets twice its TTL.
+  // The instance can get twice its TTL. Cluster time pauses after an election, so a member that has just restarted
+  // may still count as failed when it takes the registration.
   await waitFor(isGone, { what: "the lease ends", withinMs: 90_000, everyMs: 500 });
 }
