@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { expect, test } from "vitest";
 import { accessTokenOf } from "../../../src/serving/access/tokens.ts";
 
-test("a token that the list of clients remembers keeps only the bytes of its own digest in memory", () => {
+test("a token that the client list remembers keeps only the bytes of its own digest in memory", () => {
   const digest = hash("sha256", "secret");
   const { sha256 } = accessTokenOf({ name: "job", grants: [] }, { digest, expiresAt: null });
 
