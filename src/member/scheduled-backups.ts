@@ -11,7 +11,7 @@ import { isCutOff } from "../api/diagnosis/cluster.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../serving/metrics/metrics.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
-import { verifyBackup, writeBackup } from "../cluster/storage/disaster/backup-file.ts";
+import { saveBackup } from "../cluster/storage/disaster/backup-file.ts";
 
 interface Schedule {
   readonly dir: string;
@@ -98,7 +98,7 @@ export class ScheduledBackups {
       `${this.#prefix}${new Date(nowMs).toISOString().replaceAll(/[-:]|\.\d+/g, "")}.backup`,
     );
     const startedMs = performance.now();
-    await writeBackup(this.#parts(), file, (path) => verifyBackup(path, this.#stop.signal));
+    await saveBackup(this.#parts(), file, { signal: this.#stop.signal });
     this.#setNewest(nowMs);
     this.#failure = null;
     this.#logger.info({ file, tookMs: Math.round(performance.now() - startedMs) }, "wrote backup");

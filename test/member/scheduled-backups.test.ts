@@ -128,8 +128,10 @@ test("a member that stops leaves no part of a backup", async () => {
 });
 
 test.each([
-  ["a changed header", whole.with(20, 0), "its checksum is wrong"],
-  ["a changed length", whole.with(3, 255), "it is truncated"],
+  ["a changed header", whole.with(20, 65), "its checksum is wrong"],
+  ["a header that is not JSON", whole.with(20, 0), "it has no backup header"],
+  ["a changed length", whole.with(2, 255), "it is truncated"],
+  ["a length of gigabytes", whole.with(3, 255), "part 0 is damaged"],
   ["a missing byte", whole.subarray(0, -1), "it is truncated"],
   ["no end", whole.subarray(0, -37), "its end is missing"],
   ["a damaged record", await backupOf([["c", stored[0]![1]]]), "the record c is damaged"],

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { Machine } from "../../src/state/machine/machine.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
-import { saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
+import { readBackup, saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
 import type { TestCluster } from "../support/cluster.ts";
 import type { MemberProcess } from "../support/member-process.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -24,7 +24,9 @@ export async function untilUpgraded({ members: [member], token, folder }: TestCl
   const isUpgraded = async (): Promise<boolean> => {
     const headers = token === null ? {} : { authorization: `Bearer ${token}` };
     const { body } = await fetch(`${member!.clientUrl}/v1/cluster/backup`, { headers });
-    const { records } = await saveBackup(body!, join(folder, "upgraded.backup"));
+    const file = join(folder, "upgraded.backup");
+    await saveBackup(body!, file);
+    const { records } = await readBackup(file);
     return Machine.load(records).commandVersion === commandVersion;
   };
   await waitFor(isUpgraded, { what: "today's command version is in force" });

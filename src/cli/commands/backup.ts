@@ -5,9 +5,9 @@ import { pipeline } from "node:stream/promises";
 import { counted } from "../../base/lib/in-words.ts";
 import {
   BackupBrokeOffError,
-  decodeBackup,
+  BackupParser,
   saveBackup,
-  type Backup,
+  type BackupSummary,
 } from "../../cluster/storage/disaster/backup-file.ts";
 import type { Api } from "../requests/api.ts";
 import { contextOf } from "../context.ts";
@@ -33,7 +33,7 @@ async function download(api: Api): Promise<AsyncIterable<Uint8Array>> {
 }
 
 /** Writes nothing before the whole backup is verified. It waits in memory, because a container may have no writable folder. */
-async function toStandardOutput(api: Api): Promise<Backup> {
+async function toStandardOutput(api: Api): Promise<BackupSummary> {
   if (process.stdout.isTTY)
     throw new CommandFailure(
       exitCodes.usage,
@@ -44,12 +44,14 @@ async function toStandardOutput(api: Api): Promise<Backup> {
     const bytes = await buffer(parts).catch((error: Error) => {
       throw new BackupBrokeOffError(error.message, { cause: error });
     });
-    const backup = decodeBackup(bytes, "what the member sent");
+    const parser = new BackupParser((why) => `the member has sent a damaged backup: ${why}`);
+    parser.push(bytes);
+    const backup = parser.end();
     await pipeline([bytes], process.stdout, { end: false });
     return backup;
   });
 }
 
-function inWords(name: string, { header: { member, clusterId, index }, size }: Backup): string {
+function inWords(name: string, { header: { member, clusterId, index }, size }: BackupSummary): string {
   return `${name} holds ${counted(size.instances, "instance")} and ${counted(size.keys, "key")} at revision ${size.revision} of cluster ${clusterId}, as ${member} had them after log entry ${index}.`;
 }

@@ -1,7 +1,8 @@
 /** Backups as files. `cluster/replica/snapshots/backup.ts` has their format, and writes what comes from a member. */
 
 import { createHash } from "node:crypto";
-import { type FileHandle, open, readFile, rename, rm } from "node:fs/promises";
+import { createReadStream } from "node:fs";
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import {
   type BackupHeader,
@@ -18,18 +19,30 @@ import {
   type Totals,
 } from "../../../state/common/record-format.ts";
 import type { LogBase } from "../../raft/types.ts";
-import { Machine } from "../../../state/machine/machine.ts";
+import { countRecord, type RecordCounts } from "../../../state/machine/record-counts.ts";
 import { syncPath } from "../disk/durable-path.ts";
 import { StorageRefusal } from "../refusal.ts";
-import type { StateSize } from "./read-folder.ts";
 import { decodeChunk } from "../snapshot/snapshot-transfer.ts";
 
-export interface Backup {
+export interface BackupSummary {
   readonly header: BackupHeader;
   readonly base: LogBase;
-  readonly records: readonly StateRecord[];
-  readonly size: StateSize & { readonly keys: number };
+  readonly size: Readonly<RecordCounts>;
+  readonly recordCount: number;
 }
+
+export interface Backup extends BackupSummary {
+  readonly records: readonly StateRecord[];
+}
+
+export interface ReadOptions {
+  /** Called with the number of bytes that were read so far. */
+  readonly onProgress?: ((bytes: number) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Twice the size of all keys, so no chunk has more. Without a limit, a damaged length would take gigabytes of memory. */
+const frameBytesMax = 512 * 1024 * 1024;
 
 /** Not all of a backup arrived, or it could not be written. Nothing is left of it. */
 export class BackupBrokeOffError extends Error {}
@@ -39,20 +52,16 @@ export class BackupBrokeOffError extends Error {}
  * file with that name can be restored. Throws BackupBrokeOffError, or StorageRefusal when what came is no
  * backup or the file cannot be created.
  */
-export function saveBackup(parts: AsyncIterable<Uint8Array>, file: string): Promise<Backup> {
-  return writeBackup(parts, file, readBackup);
-}
-
-/** Like `saveBackup`, with a check of the caller's choice before the file gets its name. */
-export async function writeBackup<Checked>(
+export async function saveBackup(
   parts: AsyncIterable<Uint8Array>,
   file: string,
-  check: (path: string) => Promise<Checked>,
-): Promise<Checked> {
+  options?: ReadOptions,
+): Promise<BackupSummary> {
   const unfinished = `${file}.unfinished`;
   try {
     await write(parts, unfinished);
-    const checked = await check(unfinished);
+    const parser = new BackupParser((why) => `the file could not be read back: ${why}`);
+    const checked = await parseFile(unfinished, parser, options);
     await rename(unfinished, file);
     await syncPath(dirname(resolve(file)));
     return checked;
@@ -81,135 +90,136 @@ async function create(path: string): Promise<FileHandle> {
   }
 }
 
-/** Throws StorageRefusal when the file is not exactly what a member has sent. */
-export async function readBackup(path: string): Promise<Backup> {
-  const bytes = await readFile(path).catch((error: Error) => {
-    throw new StorageRefusal(`the backup ${path} cannot be read: ${error.message}`);
-  });
-  return decodeBackup(bytes, path);
+/** Keeps one frame in memory at a time. Throws StorageRefusal when the file is not exactly what was written. */
+export function verifyBackup(path: string, options?: ReadOptions): Promise<BackupSummary> {
+  return parseFile(path, new BackupParser(damageOf(path)), options);
 }
 
-/** Like `readBackup`, for a backup in memory. `name` is for the error message. */
-export function decodeBackup(bytes: Buffer, name: string): Backup {
+/** Like `verifyBackup`, and keeps the records. */
+export async function readBackup(path: string, options?: ReadOptions): Promise<Backup> {
+  const records: StateRecord[] = [];
+  const parser = new BackupParser(damageOf(path), (record) => void records.push(record));
+  return { ...(await parseFile(path, parser, options)), records };
+}
+
+function damageOf(path: string): (why: string) => string {
+  return (why) => `${path} is not a backup, or it is damaged: ${why}. Use another copy of it`;
+}
+
+async function parseFile(
+  path: string,
+  parser: BackupParser,
+  { onProgress, signal }: ReadOptions = {},
+): Promise<BackupSummary> {
   try {
-    return parse(bytes);
+    const file = createReadStream(path, { signal });
+    for await (const part of file) {
+      parser.push(part as Buffer);
+      onProgress?.(file.bytesRead);
+    }
   } catch (error) {
     if (error instanceof StorageRefusal) throw error;
-    throw new StorageRefusal(
-      `${name} is not a backup, or it is damaged: ${(error as Error).message}. Use another copy of it`,
-      { cause: error },
-    );
+    throw new StorageRefusal(`the backup ${path} cannot be read: ${(error as Error).message}`);
   }
+  return parser.end();
 }
 
-function parse(bytes: Buffer): Backup {
-  const frames = framesOf(bytes);
-  const [first, ...rest] = frames;
-  const end = rest.pop();
-  if (first?.type !== backupFrames.header) throw new Error("it has no backup header");
-  const header = JSON.parse(Buffer.from(first.body).toString()) as BackupHeader;
-  if (header.format > backupFormat) {
+/** Verifies a backup while its bytes arrive. Its methods throw StorageRefusal. */
+export class BackupParser {
+  readonly #inWords: (why: string) => string;
+  readonly #onRecord: ((record: StateRecord) => void) | undefined;
+  readonly #hash = createHash("sha256");
+  readonly #totals = new RecordTotals();
+  readonly #size = { instances: 0, keys: 0, revision: 0 };
+  /** The frame that is arriving. Its body is null until its head is complete. */
+  readonly #head = Buffer.alloc(frameHeaderBytes);
+  #body: Buffer | null = null;
+  #filled = 0;
+  #header: BackupHeader | null = null;
+  #position = 0;
+  #announced: Totals | null = null;
+  #base: LogBase | null = null;
+  #hasEnded = false;
+
+  /** `inWords` makes the error message for a damaged backup. */
+  constructor(inWords: (why: string) => string, onRecord?: (record: StateRecord) => void) {
+    this.#inWords = inWords;
+    this.#onRecord = onRecord;
+  }
+
+  push(bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length;) {
+      if (this.#hasEnded) this.#refuse("it goes on after its end");
+      const target = this.#body ?? this.#head;
+      const part = bytes.subarray(at, at + target.length - this.#filled);
+      target.set(part, this.#filled);
+      at += part.length;
+      this.#filled += part.length;
+      if (this.#filled < target.length) return;
+      this.#filled = 0;
+      if (this.#body === null) this.#readHead();
+      else this.#readBody(this.#body);
+    }
+  }
+
+  end(): BackupSummary {
+    if (this.#header === null || this.#body !== null || this.#filled > 0) this.#refuse("it is truncated");
+    if (!this.#hasEnded) this.#refuse("its end is missing");
+    if (this.#base === null || this.#announced === null || !areEqual(this.#announced, this.#totals))
+      this.#refuse("some of its records are missing");
+    return { header: this.#header, base: this.#base, size: this.#size, recordCount: this.#totals.count };
+  }
+
+  #readHead(): void {
+    const length = this.#head.readUInt32LE(0);
+    if (this.#header === null && this.#head.readUInt8(4) !== backupFrames.header)
+      this.#refuse("it has no backup header");
+    if (length > frameBytesMax) this.#refuse(`part ${this.#position} is damaged`);
+    this.#body = Buffer.allocUnsafe(length);
+  }
+
+  #readBody(body: Buffer): void {
+    this.#body = null;
+    const type = this.#head.readUInt8(4);
+    if (type === backupFrames.end) {
+      if (!this.#hash.digest().equals(body)) this.#refuse("its checksum is wrong");
+      this.#hasEnded = true;
+      return;
+    }
+    this.#hash.update(this.#head).update(body);
+    if (this.#header === null) this.#header = this.#readHeader(body);
+    else this.#readChunk(type, body);
+  }
+
+  #readHeader(body: Buffer): BackupHeader {
+    let header: BackupHeader | null = null;
+    try {
+      header = JSON.parse(body.toString()) as BackupHeader | null;
+    } catch {
+      // Refused below.
+    }
+    if (typeof header?.format !== "number") this.#refuse("it has no backup header");
+    if (header.format <= backupFormat) return header;
     throw new StorageRefusal(
       `the backup has format ${header.format}, and this version of Rollcall reads formats up to ${backupFormat}: use a newer version`,
     );
   }
-  if (end?.type !== backupFrames.end) throw new Error("its end is missing");
-  const digest = createHash("sha256").update(bytes.subarray(0, end.from)).digest();
-  if (!digest.equals(end.body)) throw new Error("its checksum is wrong");
-  const chunks = new ChunkReader();
-  const records = rest.flatMap((frame) => chunks.read(frame));
-  const base = chunks.end();
-  const machine = Machine.load(records);
-  const keys = machine.keys({ name: "", end: "\xff" }, { limit: 0 })?.count ?? 0;
-  return {
-    header,
-    base,
-    records,
-    size: { instances: machine.instanceCount, keys, revision: machine.revision },
-  };
-}
 
-interface Frame {
-  readonly from: number;
-  readonly type: number;
-  readonly body: Buffer;
-}
-
-function framesOf(bytes: Buffer): readonly Frame[] {
-  const frames: Frame[] = [];
-  for (let from = 0; from < bytes.length;) {
-    if (from + frameHeaderBytes > bytes.length) throw new Error("it is truncated");
-    const to = from + frameHeaderBytes + bytes.readUInt32LE(from);
-    if (to > bytes.length) throw new Error("it is truncated");
-    frames.push({ from, type: bytes.readUInt8(from + 4), body: bytes.subarray(from + frameHeaderBytes, to) });
-    from = to;
-  }
-  return frames;
-}
-
-/** Checks the chunks of one backup, in their order. It keeps none of their records. */
-class ChunkReader {
-  readonly #totals = new RecordTotals();
-  #position = 0;
-  #announced: Totals | null = null;
-  #base: LogBase | null = null;
-
-  read({ type, body }: Frame): readonly StateRecord[] {
+  #readChunk(type: number, body: Buffer): void {
     const chunk = type === backupFrames.chunk ? decodeChunk(body) : null;
-    if (chunk === null || chunk.position !== this.#position)
-      throw new Error(`part ${this.#position} is damaged`);
+    if (chunk?.position !== this.#position) this.#refuse(`part ${this.#position} is damaged`);
     this.#position += 1;
     this.#base = chunk.base;
     this.#announced = chunk.totals;
     for (const record of chunk.records) {
-      if (!isIntact(record)) throw new Error(`the record ${record[0]} is damaged`);
+      if (!isIntact(record)) this.#refuse(`the record ${record[0]} is damaged`);
       this.#totals.add(checksumOf(record[1]));
+      countRecord(this.#size, record);
+      this.#onRecord?.(record);
     }
-    return chunk.records;
   }
 
-  end(): LogBase {
-    if (this.#base === null || this.#announced === null || !areEqual(this.#announced, this.#totals))
-      throw new Error("some of its records are missing");
-    return this.#base;
-  }
-}
-
-/**
- * Checks every checksum that `readBackup` checks, with one frame in memory at a time. A running member has no room for a
- * second state.
- */
-export async function verifyBackup(path: string, signal: AbortSignal): Promise<void> {
-  const file = await open(path);
-  try {
-    const { size } = await file.stat();
-    const bytesAt = async (from: number, length: number): Promise<Buffer> => {
-      if (from + length > size) throw new Error("it is truncated");
-      return (await file.read(Buffer.alloc(length), 0, length, from)).buffer;
-    };
-    const hash = createHash("sha256");
-    const chunks = new ChunkReader();
-    for (let from = 0; ;) {
-      signal.throwIfAborted();
-      const head = await bytesAt(from, frameHeaderBytes);
-      const type = head.readUInt8(4);
-      const body = await bytesAt(from + frameHeaderBytes, head.readUInt32LE(0));
-      const to = from + frameHeaderBytes + body.length;
-      if (to === size) {
-        if (type !== backupFrames.end) throw new Error("its end is missing");
-        if (!hash.digest().equals(body)) throw new Error("its checksum is wrong");
-        chunks.end();
-        return;
-      }
-      if (from > 0) chunks.read({ from, type, body });
-      hash.update(head).update(body);
-      from = to;
-    }
-  } catch (error) {
-    throw new StorageRefusal(`the file could not be read back: ${(error as Error).message}`, {
-      cause: error,
-    });
-  } finally {
-    await file.close();
+  #refuse(why: string): never {
+    throw new StorageRefusal(this.#inWords(why));
   }
 }

@@ -11,7 +11,7 @@ import { labelIn } from "../../../state/machine/batch-label.ts";
 import { decodeEntry } from "../../../state/machine/command-codec.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Command } from "../../../state/machine/commands.ts";
-import { readBackup } from "./backup-file.ts";
+import { verifyBackup } from "./backup-file.ts";
 import { type IdentityReading, storageFormat } from "../identity.ts";
 import type { Recovery } from "../recovery.ts";
 import { StorageRefusal } from "../refusal.ts";
@@ -58,11 +58,11 @@ export async function inspectFolder({
 
 /** The lines to print. Throws StorageRefusal when the file is not a complete backup. */
 export async function inspectBackup(path: string): Promise<string[]> {
-  const { header, base, records, size } = await readBackup(path);
+  const { header, base, recordCount, size } = await verifyBackup(path);
   const { member, clusterId, version } = header;
   return [
     `backup of cluster ${clusterId}, by member ${member}, written by version ${version}`,
-    `state: ${counted(size.instances, "instance")} and ${counted(size.keys, "key")} at revision ${size.revision}, at ${nameOf(base.last)}, ${counted(records.length, "record")}`,
+    `state: ${counted(size.instances, "instance")} and ${counted(size.keys, "key")} at revision ${size.revision}, at ${nameOf(base.last)}, ${counted(recordCount, "record")}`,
     "damage: none found",
   ];
 }
