@@ -1,6 +1,7 @@
 /** `caller.cluster`. Changes of membership and leadership are not commands, so this adds them to the audit trail. */
 
 import type { Action } from "../state/administration/view.ts";
+import { cutOffMs, isCutOff } from "../api/diagnosis/cluster.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { MembershipRequest, RegistryMember } from "../cluster/replica/registry-member.ts";
 import type { Caller } from "./contract.ts";
@@ -53,6 +54,7 @@ export function clusterOperations(
       mustOperate();
       // Only logged, because a backup must work without a leader.
       caller.core.logger.info({ action: "backup", ...actor }, "audit");
+      await catchUp(member);
       const bytes = await member.backup();
       slot?.release();
       return bytes;
@@ -88,6 +90,22 @@ export function clusterOperations(
       );
     },
   };
+}
+
+/** Waits until the member has every acknowledged write, or else until it counts as cut off, which its backup then says. */
+async function catchUp(member: RegistryMember): Promise<void> {
+  if (isCutOff(member.staleMs())) return;
+  try {
+    await member.read({
+      consistency: "linearizable",
+      minRevision: null,
+      waitMs: cutOffMs + 1,
+      maxStaleMs: null,
+    });
+  } catch (error) {
+    // A member whose disk has failed cannot ask the leader, and may have the last copy.
+    if (!(error instanceof RollcallError)) throw error;
+  }
 }
 
 function actionOf(request: MembershipRequest): Action {

@@ -152,6 +152,8 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
       [at("backup")],
       z.strictObject({
         format: z.int(),
+        staleMs: z.number(),
+        stale: z.boolean(),
         clusterId: z.string(),
         member: z.string(),
         index: z.int(),

@@ -51,7 +51,7 @@ export interface Survey {
 }
 
 /** A member is cut off if it has not heard from its leader for this long, milliseconds. */
-const cutOffMs = 3_000;
+export const cutOffMs = 3_000;
 /** A member with fewer missing entries is not behind: some are always on their way. */
 const entriesBehind = 1_000;
 /** HTTP's `Date` header has whole seconds, and the response takes a part of one. */

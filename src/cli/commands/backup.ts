@@ -1,55 +1,80 @@
 import type { Command } from "commander";
-import { existsSync } from "node:fs";
-import { buffer } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
+import { existsSync, fstatSync, fsyncSync, writeFileSync } from "node:fs";
+import { isCutOff } from "../../api/diagnosis/cluster.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import {
-  BackupBrokeOffError,
-  BackupParser,
+  ageOfBackup,
+  IncomingBackup,
   saveBackup,
   type BackupSummary,
 } from "../../cluster/storage/disaster/backup-file.ts";
-import type { Api } from "../requests/api.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { note } from "../output/output.ts";
-import { withProgress } from "../output/progress.ts";
+import { whileReading, withProgress } from "../output/progress.ts";
 import { orFailure } from "../recovery/storage-failures.ts";
 
 export function define(command: Command): void {
   command
     .argument("<file>", "the file to create; - writes to standard output")
-    .action(async (file: string) => {
+    .option("--stale", "succeeds even if the member is cut off from the leader, and may lack recent writes")
+    .action(async (file: string, options: { readonly stale?: true }) => {
       const { api, printDone } = contextOf(command);
-      if (file === "-") return note(inWords("The backup", await toStandardOutput(api)));
-      if (existsSync(file)) throw new CommandFailure(exitCodes.conflict, `${file} exists already.`);
-      const backup = await orFailure(async () => saveBackup(await download(api), file));
-      printDone(inWords(file, backup), { ...backup.header, ...backup.size });
+      const isPiped = file === "-";
+      if (isPiped && process.stdout.isTTY)
+        throw new CommandFailure(
+          exitCodes.usage,
+          "A backup is binary: redirect standard output, or name a file.",
+        );
+      if (!isPiped && existsSync(file))
+        throw new CommandFailure(exitCodes.conflict, `${file} exists already.`);
+
+      const { parts, staleMs } = await api.download("/v1/cluster/backup");
+      const incoming = new IncomingBackup(withProgress(parts, "Received"), staleMs);
+      const backup = await orFailure(() =>
+        isPiped
+          ? toStandardOutput(incoming)
+          : whileReading("Verified", (onProgress) => saveBackup(incoming.bytes(), file, { onProgress })),
+      );
+      const isStale = isCutOff(backup.header.staleMs ?? staleMs);
+      if (isPiped) note(inWords("The backup", backup));
+      else printDone(inWords(file, backup), { ...backup.header, ...backup.size, stale: isStale });
+      if (!isStale) return;
+
+      const problem = `The backup was written, but it may lack recent writes: ${backup.header.member} is cut off from the leader. Time of its state: ${ageOfBackup(backup)}.`;
+      if (options.stale === true) return note(`warning: ${problem}`);
+      throw new CommandFailure(
+        exitCodes.failed,
+        `${problem} Name a member that has a leader in --server, or accept this with --stale.`,
+      );
     });
 }
 
-async function download(api: Api): Promise<AsyncIterable<Uint8Array>> {
-  return withProgress(await api.download("/v1/cluster/backup"), "Received");
+async function toStandardOutput(incoming: IncomingBackup): Promise<BackupSummary> {
+  const { stdout } = process;
+  const isFile = fstatSync(stdout.fd).isFile();
+  for await (const part of incoming.bytes()) {
+    // Node's stream for a file does not notice that a full disk took only a part of a write.
+    if (isFile) toFile(() => writeFileSync(stdout.fd, part));
+    else
+      await new Promise<void>((resolve, reject) => {
+        stdout.write(part, (error) => (error instanceof Error ? reject(notWritten(error)) : resolve()));
+      });
+  }
+  if (isFile) toFile(() => fsyncSync(stdout.fd));
+  return incoming.summary();
 }
 
-/** Writes nothing before the whole backup is verified. It waits in memory, because a container may have no writable folder. */
-async function toStandardOutput(api: Api): Promise<BackupSummary> {
-  if (process.stdout.isTTY)
-    throw new CommandFailure(
-      exitCodes.usage,
-      "A backup is binary: redirect standard output, or name a file.",
-    );
-  const parts = await download(api);
-  return orFailure(async () => {
-    const bytes = await buffer(parts).catch((error: Error) => {
-      throw new BackupBrokeOffError(error.message, { cause: error });
-    });
-    const parser = new BackupParser((why) => `the member has sent a damaged backup: ${why}`);
-    parser.push(bytes);
-    const backup = parser.end();
-    await pipeline([bytes], process.stdout, { end: false });
-    return backup;
-  });
+function toFile(write: () => void): void {
+  try {
+    write();
+  } catch (error) {
+    throw notWritten(error as Error);
+  }
+}
+
+function notWritten({ message }: Error): CommandFailure {
+  return new CommandFailure(exitCodes.failed, `The backup cannot be written: ${message}.`);
 }
 
 function inWords(name: string, { header: { member, clusterId, index }, size }: BackupSummary): string {

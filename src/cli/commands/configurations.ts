@@ -266,11 +266,10 @@ async function publish(
 }
 
 async function exportAll(context: Context, file: string): Promise<void> {
-  const zip = await buffer(
-    await context.api.download(
-      `/v1/configurations/export${queryOf(context, { consistency: "linearizable" })}`,
-    ),
+  const { parts } = await context.api.download(
+    `/v1/configurations/export${queryOf(context, { consistency: "linearizable" })}`,
   );
+  const zip = await buffer(parts);
   if (file === "-") return printValue(zip);
   // Configurations often hold passwords.
   await writeFile(file, zip, { flag: "wx", mode: 0o600 }).catch((error: NodeJS.ErrnoException) => {

@@ -4,6 +4,7 @@ import { inspectBackup, inspectFolder } from "../../cluster/storage/disaster/ins
 import { wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { whileReading } from "../output/progress.ts";
 import { orFailure } from "../recovery/storage-failures.ts";
 
 export function define(command: Command): void {
@@ -15,7 +16,7 @@ export function define(command: Command): void {
       const lines = await orFailure(() =>
         statSync(path).isDirectory()
           ? inspectFolder({ dir: path, entriesMax: options.entries })
-          : inspectBackup(path),
+          : whileReading("Verified", (onProgress) => inspectBackup(path, { onProgress })),
       );
       contextOf(command).printDone(lines.join("\n"), lines);
     });

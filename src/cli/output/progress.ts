@@ -43,6 +43,19 @@ export async function* withProgress(
   }
 }
 
+/** Shows the number of bytes that `read` reports. */
+export async function whileReading<Result>(
+  what: string,
+  read: (onProgress: (bytes: number) => void) => Promise<Result>,
+): Promise<Result> {
+  const progress = new Progress(what);
+  try {
+    return await read((bytes) => progress.report(megabytes(bytes)));
+  } finally {
+    progress.end();
+  }
+}
+
 export function megabytes(bytes: number): string {
   return `${(bytes / 1e6).toFixed(1)} MB`;
 }

@@ -102,12 +102,14 @@ export class Api {
   }
 
   /** Streams the body of a long response. The timeout is for its beginning only. */
-  async download(path: string): Promise<AsyncIterable<Uint8Array>> {
+  async download(
+    path: string,
+  ): Promise<{ readonly parts: AsyncIterable<Uint8Array>; readonly staleMs: number }> {
     const headers = { "accept-encoding": "gzip" };
-    const { body } = await this.#ask({ method: "GET", path, headers }, (call, retries) =>
+    const { body, source } = await this.#ask({ method: "GET", path, headers }, (call, retries) =>
       this.#cluster.download(call, retries),
     );
-    return decompressed(body);
+    return { parts: await decompressed(body), staleMs: source.staleMs };
   }
 
   /** With a short timeout, the last member must still get its turn. */

@@ -63,7 +63,7 @@ import type {
 } from "./ports.ts";
 import { Reads } from "./reads.ts";
 import type { ReplicaOptions } from "./settings.ts";
-import { backupBytes, backupFormat } from "./snapshots/backup.ts";
+import { backupBytes, backupFormat, backupTimes } from "./snapshots/backup.ts";
 import { SnapshotInstallation } from "./snapshots/snapshot-installation.ts";
 import { SnapshotOffers } from "./snapshots/snapshot-offers.ts";
 import { SnapshotWriter } from "./snapshots/snapshot-writer.ts";
@@ -578,6 +578,7 @@ export class Replica implements RegistryMember, PeerHandler {
 
   async backup(): Promise<AsyncIterable<Uint8Array>> {
     if (this.#stateHashes.isWrong) throw stateDiffers();
+    const times = backupTimes(this.#options.ports.clock.wallMs(), this.staleMs());
     await this.#syncSnapshot();
     return new Promise((resolve, reject) => {
       this.#options.ports.state.openSnapshot((failure, source) => {
@@ -587,9 +588,8 @@ export class Replica implements RegistryMember, PeerHandler {
         }
         const { index, term } = source.base.last;
         const { id: member, clusterId, version } = this;
-        const savedAtMs = this.#options.ports.clock.wallMs();
         resolve(
-          backupBytes(source, { format: backupFormat, clusterId, member, index, term, version, savedAtMs }),
+          backupBytes(source, { format: backupFormat, clusterId, member, index, term, version, ...times }),
         );
       });
     });

@@ -1,6 +1,6 @@
 /** Says how much a state holds from its records alone, for tools that have no memory to load it. */
 
-import { decode } from "../../base/lib/message-pack.ts";
+import { FieldReader } from "../../base/lib/message-pack.ts";
 import { fieldsOf, type StateRecord } from "../common/record-format.ts";
 import { Counters } from "../common/shared-state.ts";
 import { isUserKey } from "../keyspace/user-keys.ts";
@@ -19,7 +19,7 @@ export function countRecord(counts: RecordCounts, [key, bytes]: StateRecord): vo
   if ((kind === "key" || kind === "owned-key") && isUserKey(key.slice(kind.length + 1))) counts.keys += 1;
   if (kind === "meta") {
     const counters = new Counters();
-    decode(fieldsOf(bytes), key, (fields) => counters.read(fields));
+    counters.read(new FieldReader(fieldsOf(bytes), key));
     counts.revision = counters.revision;
   }
 }

@@ -14,6 +14,7 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SnapshotSource } from "../ports.ts";
+import { unknownStaleMs } from "../registry-member.ts";
 
 export const backupFormat = 1;
 export const backupFrames = { header: 1, chunk: 2, end: 3 } as const;
@@ -28,28 +29,62 @@ export interface BackupHeader {
   readonly term: number;
   /** The version of the program that wrote it. */
   readonly version: string;
-  /** Wall clock, ms since 1970. Absent in backups of earlier releases. */
-  readonly savedAtMs?: number;
+  /**
+   * The state has all writes that were acknowledged before this time. Wall clock, ms since 1970. Absent if the member
+   * did not know, and in backups of the first releases.
+   */
+  readonly savedAtMs?: number | undefined;
+  /** How far the member may have been behind the cluster, as in `Rollcall-Stale-Ms`. Members up to 1.3 leave it out. */
+  readonly staleMs?: number;
+}
+
+/** The times in the header of a backup that is made at `nowMs`. */
+export function backupTimes(
+  nowMs: number | undefined,
+  staleMs: number,
+): Pick<BackupHeader, "savedAtMs" | "staleMs"> {
+  return {
+    savedAtMs: nowMs === undefined || staleMs >= unknownStaleMs ? undefined : nowMs - staleMs,
+    staleMs,
+  };
+}
+
+/** Encodes the frames of one backup, in their order. */
+export class BackupEncoder {
+  readonly #hash = createHash("sha256");
+
+  header(header: BackupHeader): Uint8Array {
+    return this.#hashed(frame(backupFrames.header, Buffer.from(JSON.stringify(header))));
+  }
+
+  chunk(chunk: Uint8Array): Uint8Array {
+    return this.#hashed(frame(backupFrames.chunk, chunk));
+  }
+
+  end(): Uint8Array {
+    return frame(backupFrames.end, this.#hash.digest());
+  }
+
+  #hashed(bytes: Uint8Array): Uint8Array {
+    this.#hash.update(bytes);
+    return bytes;
+  }
 }
 
 /** Throws when the snapshot cannot be read to its end; closes the source in any case. */
 export async function* backupBytes(source: SnapshotSource, header: BackupHeader): AsyncGenerator<Uint8Array> {
-  const hash = createHash("sha256");
-  const hashed = (bytes: Uint8Array): Uint8Array => {
-    hash.update(bytes);
-    return bytes;
-  };
+  const encoder = new BackupEncoder();
   try {
-    yield hashed(frame(backupFrames.header, Buffer.from(JSON.stringify(header))));
+    yield encoder.header(header);
     for (let position = 0; ; position += 1) {
       const startedMs = performance.now();
       const chunk = await readChunk(source, position);
       if (chunk === null) break;
-      yield hashed(frame(backupFrames.chunk, chunk));
+      yield encoder.chunk(chunk);
       // A backup uses at most half of the time, because requests come first.
       await sleep(performance.now() - startedMs);
     }
-    yield frame(backupFrames.end, hash.digest());
+    yield encoder.end();
   } finally {
     source.close();
   }

@@ -4,8 +4,11 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { timeAndAge } from "./age.ts";
 import {
+  BackupEncoder,
   type BackupHeader,
+  backupTimes,
   backupFormat,
   backupFrames,
   frameHeaderBytes,
@@ -20,6 +23,7 @@ import {
 } from "../../../state/common/record-format.ts";
 import type { LogBase } from "../../raft/types.ts";
 import { countRecord, type RecordCounts } from "../../../state/machine/record-counts.ts";
+import { timeIn } from "../../../state/machine/record-time.ts";
 import { syncPath } from "../disk/durable-path.ts";
 import { StorageRefusal } from "../refusal.ts";
 import { decodeChunk } from "../snapshot/snapshot-transfer.ts";
@@ -29,6 +33,8 @@ export interface BackupSummary {
   readonly base: LogBase;
   readonly size: Readonly<RecordCounts>;
   readonly recordCount: number;
+  /** The file has no time, so `header.savedAtMs` is that of its newest record, if any record has one. */
+  readonly isTimeEstimated: boolean;
 }
 
 export interface Backup extends BackupSummary {
@@ -76,7 +82,7 @@ async function write(parts: AsyncIterable<Uint8Array>, path: string): Promise<vo
     for await (const part of parts) await file.appendFile(part);
     await file.sync();
   } catch (error) {
-    throw new BackupBrokeOffError((error as Error).message, { cause: error });
+    throw brokeOff(error);
   } finally {
     await file.close();
   }
@@ -98,7 +104,7 @@ export function verifyBackup(path: string, options?: ReadOptions): Promise<Backu
 /** Like `verifyBackup`, and keeps the records. */
 export async function readBackup(path: string, options?: ReadOptions): Promise<Backup> {
   const records: StateRecord[] = [];
-  const parser = new BackupParser(damageOf(path), (record) => void records.push(record));
+  const parser = new BackupParser(damageOf(path), { record: (record) => void records.push(record) });
   return { ...(await parseFile(path, parser, options)), records };
 }
 
@@ -124,10 +130,76 @@ async function parseFile(
   return parser.end();
 }
 
+/** The time of the state in a backup, and its age. */
+export function ageOfBackup({ header: { savedAtMs }, isTimeEstimated }: BackupSummary): string {
+  if (savedAtMs === undefined) return "unknown";
+  return `${timeAndAge(savedAtMs)}${isTimeEstimated ? " or later" : ""}`;
+}
+
+/** A backup that a member is sending. Members up to 1.3 give even a stale state the present time, which this corrects. */
+export class IncomingBackup {
+  readonly #parts: AsyncIterable<Uint8Array>;
+  readonly #parser: BackupParser;
+  readonly #encoder = new BackupEncoder();
+  readonly #verified: Uint8Array[] = [];
+
+  /** `staleMs`: from the response of the member. */
+  constructor(parts: AsyncIterable<Uint8Array>, staleMs: number) {
+    this.#parts = parts;
+    this.#parser = new BackupParser(
+      (why) => `what the member sent is not a backup, or it is damaged: ${why}`,
+      {
+        header: (sent) => {
+          const header =
+            sent.staleMs === undefined ? { ...sent, ...backupTimes(sent.savedAtMs, staleMs) } : sent;
+          this.#verified.push(this.#encoder.header(header));
+          return header;
+        },
+        chunk: (chunk) => void this.#verified.push(this.#encoder.chunk(chunk)),
+      },
+    );
+  }
+
+  /**
+   * The last frame comes only when all is verified, so the output of a failure is never taken for a backup. Throws
+   * BackupBrokeOffError or StorageRefusal.
+   */
+  async *bytes(): AsyncGenerator<Uint8Array> {
+    try {
+      for await (const part of this.#parts) {
+        this.#parser.push(part);
+        yield* this.#verified.splice(0);
+      }
+    } catch (error) {
+      throw brokeOff(error);
+    }
+    this.#parser.end();
+    yield this.#encoder.end();
+  }
+
+  /** After the last of `bytes`. */
+  summary(): BackupSummary {
+    return this.#parser.end();
+  }
+}
+
+function brokeOff(error: unknown): Error {
+  return error instanceof StorageRefusal
+    ? error
+    : new BackupBrokeOffError((error as Error).message, { cause: error });
+}
+
+interface Visitor {
+  /** Returns the header that counts. */
+  readonly header?: (header: BackupHeader) => BackupHeader;
+  readonly chunk?: (chunk: Uint8Array) => void;
+  readonly record?: (record: StateRecord) => void;
+}
+
 /** Verifies a backup while its bytes arrive. Its methods throw StorageRefusal. */
-export class BackupParser {
+class BackupParser {
   readonly #inWords: (why: string) => string;
-  readonly #onRecord: ((record: StateRecord) => void) | undefined;
+  readonly #visitor: Visitor;
   readonly #hash = createHash("sha256");
   readonly #totals = new RecordTotals();
   readonly #size = { instances: 0, keys: 0, revision: 0 };
@@ -139,12 +211,13 @@ export class BackupParser {
   #position = 0;
   #announced: Totals | null = null;
   #base: LogBase | null = null;
+  #newestMs = 0;
   #hasEnded = false;
 
   /** `inWords` makes the error message for a damaged backup. */
-  constructor(inWords: (why: string) => string, onRecord?: (record: StateRecord) => void) {
+  constructor(inWords: (why: string) => string, visitor: Visitor = {}) {
     this.#inWords = inWords;
-    this.#onRecord = onRecord;
+    this.#visitor = visitor;
   }
 
   push(bytes: Uint8Array): void {
@@ -167,7 +240,9 @@ export class BackupParser {
     if (!this.#hasEnded) this.#refuse("its end is missing");
     if (this.#base === null || this.#announced === null || !areEqual(this.#announced, this.#totals))
       this.#refuse("some of its records are missing");
-    return { header: this.#header, base: this.#base, size: this.#size, recordCount: this.#totals.count };
+    const isTimeEstimated = this.#header.savedAtMs === undefined;
+    const header = this.#newestMs > 0 ? { ...this.#header, savedAtMs: this.#newestMs } : this.#header;
+    return { header, isTimeEstimated, base: this.#base, size: this.#size, recordCount: this.#totals.count };
   }
 
   #readHead(): void {
@@ -199,7 +274,7 @@ export class BackupParser {
       // Refused below.
     }
     if (typeof header?.format !== "number") this.#refuse("it has no backup header");
-    if (header.format <= backupFormat) return header;
+    if (header.format <= backupFormat) return this.#visitor.header?.(header) ?? header;
     throw new StorageRefusal(
       `the backup has format ${header.format}, and this version of Rollcall reads formats up to ${backupFormat}: use a newer version`,
     );
@@ -214,8 +289,20 @@ export class BackupParser {
     for (const record of chunk.records) {
       if (!isIntact(record)) this.#refuse(`the record ${record[0]} is damaged`);
       this.#totals.add(checksumOf(record[1]));
+      this.#describe(record);
+      this.#visitor.record?.(record);
+    }
+    this.#visitor.chunk?.(body);
+  }
+
+  #describe(record: StateRecord): void {
+    try {
       countRecord(this.#size, record);
-      this.#onRecord?.(record);
+      if (this.#header?.savedAtMs === undefined) this.#newestMs = Math.max(this.#newestMs, timeIn(record));
+    } catch (error) {
+      throw new StorageRefusal(
+        `this version of Rollcall cannot read the backup (${(error as Error).message}): use version ${this.#header?.version}`,
+      );
     }
   }
 

@@ -11,7 +11,8 @@ import { labelIn } from "../../../state/machine/batch-label.ts";
 import { decodeEntry } from "../../../state/machine/command-codec.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Command } from "../../../state/machine/commands.ts";
-import { verifyBackup } from "./backup-file.ts";
+import { timeAndAge } from "./age.ts";
+import { ageOfBackup, type ReadOptions, verifyBackup } from "./backup-file.ts";
 import { type IdentityReading, storageFormat } from "../identity.ts";
 import type { Recovery } from "../recovery.ts";
 import { StorageRefusal } from "../refusal.ts";
@@ -21,7 +22,7 @@ import { nameOf } from "../wal/log-shape.ts";
 import type { WalScan } from "../wal/scan.ts";
 import type { WatermarkReading } from "../watermark.ts";
 import { hasWrongState, keptInWords, keptStateIn, wrongStateInWords } from "../wrong-state.ts";
-import { type FolderContents, readFolder, replayedState } from "./read-folder.ts";
+import { type FolderContents, readFolder, replayedState, timeOf } from "./read-folder.ts";
 
 export interface InspectOptions {
   readonly dir: string;
@@ -43,9 +44,11 @@ export async function inspectFolder({
   const isEmpty = !watermark.exists && scan.segments.length === 0 && search.snapshot === null;
   if (identity.kind === "missing" && isEmpty)
     throw new StorageRefusal(`${dir} is not a member's data folder: it has no identity, log or snapshot`);
+  const atMs = timeOf(folder);
   const kept = keptStateIn(dir);
   return [
     ...identityLines(identity),
+    `last write: ${atMs === null ? "unknown" : timeAndAge(atMs)}`,
     ...watermarkLines(watermark),
     ...logLines(scan),
     ...snapshotLines(dir, search),
@@ -57,12 +60,14 @@ export async function inspectFolder({
 }
 
 /** The lines to print. Throws StorageRefusal when the file is not a complete backup. */
-export async function inspectBackup(path: string): Promise<string[]> {
-  const { header, base, recordCount, size } = await verifyBackup(path);
+export async function inspectBackup(path: string, options?: ReadOptions): Promise<string[]> {
+  const backup = await verifyBackup(path, options);
+  const { header, base, recordCount, size } = backup;
   const { member, clusterId, version } = header;
   return [
     `backup of cluster ${clusterId}, by member ${member}, written by version ${version}`,
     `state: ${counted(size.instances, "instance")} and ${counted(size.keys, "key")} at revision ${size.revision}, at ${nameOf(base.last)}, ${counted(recordCount, "record")}`,
+    `time: ${ageOfBackup(backup)}`,
     "damage: none found",
   ];
 }
@@ -139,7 +144,7 @@ function sizeOf(path: string): number {
 function damageLines(folder: FolderContents, isWrong: boolean): string[] {
   const { identity, recovery, search } = folder;
   if (identity.kind === "read" && identity.identity.clusterId === null) return ["damage: none found"];
-  const problems = [...(isWrong ? [wrongStateInWords] : []), ...recovery.damage, ...search.damage];
+  const problems = [...(isWrong ? [wrongStateInWords] : []), ...folder.damage];
   const state = replayedState(folder);
   return [
     ...(problems.length === 0 ? ["damage: none found"] : problems.map((problem) => `damage: ${problem}`)),

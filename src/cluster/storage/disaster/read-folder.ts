@@ -2,16 +2,22 @@
  * Reads a data folder without changing it, for the tools: what is in it, and what a member would start with.
  */
 
-import { cp, mkdtemp, rm } from "node:fs/promises";
+import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join, resolve } from "node:path";
+import { labelIn } from "../../../state/machine/batch-label.ts";
+import { timeIn } from "../../../state/machine/record-time.ts";
+import { takeSteps } from "../../../base/lib/steps.ts";
 import { decodeEntry } from "../../../state/machine/command-codec.ts";
 import type { Index } from "../../raft/types.ts";
 import type { StateRecord } from "../../../state/common/record-format.ts";
 import { Machine } from "../../../state/machine/machine.ts";
+import { DiskError } from "../disk/disk.ts";
 import { NodeDisk } from "../disk/node-disk.ts";
 import { type IdentityReading, readIdentity } from "../identity.ts";
 import { decideRecovery, type Recovery } from "../recovery.ts";
+import { StorageRefusal } from "../refusal.ts";
+import { missingAmong } from "../snapshot/level-files.ts";
 import { LevelStores } from "../snapshot/level-stores.ts";
 import { findSnapshot, type SnapshotSearch } from "../snapshot/read-snapshot.ts";
 import { promiseOf } from "../steps.ts";
@@ -25,13 +31,29 @@ export interface FolderContents {
   readonly search: SnapshotSearch;
   /** The state that a member would start with. */
   readonly recovery: Recovery;
+  /** Sentences about all that is damaged or missing, also if an earlier start has found it. */
+  readonly damage: readonly string[];
 }
 
-/** Throws StorageRefusal for a folder of another format, and DiskError when a file cannot be read. */
+/** Throws StorageRefusal for a folder of another format, and when a file cannot be read. */
 export async function readFolder(dir: string): Promise<FolderContents> {
+  try {
+    return await readContents(dir);
+  } catch (error) {
+    if (!isOfDisk(error)) throw error;
+    throw new StorageRefusal(`the data folder ${dir} cannot be read: ${error.message}`, { cause: error });
+  }
+}
+
+function isOfDisk(error: unknown): error is Error {
+  return error instanceof DiskError || (error instanceof Error && "syscall" in error);
+}
+
+async function readContents(dir: string): Promise<FolderContents> {
   const disk = new NodeDisk(dir);
   const identity = readIdentity(disk);
   const watermark = readWatermark(disk);
+  const missing = await missingFilesOfSnapshot(dir);
   // Before the log: if the member is running, a log that was read first would end before its snapshot.
   const search = await readCopyOfSnapshot(dir);
   const scan = scanWal(disk, watermark.watermark?.group ?? 0);
@@ -41,21 +63,79 @@ export async function readFolder(dir: string): Promise<FolderContents> {
     snapshot: search.snapshot?.summary ?? null,
     isJoining: identity.kind === "read" && identity.identity.clusterId === null,
   });
-  return { identity, watermark, scan, search, recovery };
+  const earlier = watermark.watermark?.damage ?? null;
+  const aside = disk.list("wal/damaged").length > 0 ? ", and has moved its log to wal/damaged" : "";
+  const damage = [
+    ...(identity.kind === "read" ? [] : [`identity.json is ${identity.kind}`]),
+    ...(earlier === null ? [] : [`an earlier start has found damage${aside}: ${earlier}`]),
+    ...recovery.damage,
+    ...search.damage,
+    ...missing.map((path) => `${path} is missing`),
+  ];
+  return { identity, watermark, scan, search, recovery, damage };
 }
 
-/** LevelDB changes what it opens, so a copy is opened. */
+async function missingFilesOfSnapshot(dir: string): Promise<readonly string[]> {
+  const number = new LevelStores(dir).list().at(-1);
+  if (number === undefined) return ["state.*"];
+  return missingAmong(await readdir(join(dir, `state.${number}`))).map((name) => `state.${number}/${name}`);
+}
+
+/** LevelDB changes what it opens, so a copy is opened. In a container, only the data volume may be writable. */
 async function readCopyOfSnapshot(dir: string): Promise<SnapshotSearch> {
-  const copy = await mkdtemp(join(tmpdir(), "rollcall-inspect-"));
+  const failures: string[] = [];
+  for (const place of [tmpdir(), dirname(resolve(dir)), dir]) {
+    try {
+      return await readCopyIn(place, dir);
+    } catch (error) {
+      if (!isOfDisk(error)) throw error;
+      failures.push(error.message);
+    }
+  }
+  throw new StorageRefusal(
+    `the state snapshot in ${dir} cannot be copied for reading (${failures[0]}): set TMPDIR to a writable folder with free space`,
+  );
+}
+
+async function readCopyIn(place: string, dir: string): Promise<SnapshotSearch> {
+  const copy = await mkdtemp(join(place, "rollcall-inspect-"));
   try {
     for (const number of new LevelStores(dir).list())
       await cp(join(dir, `state.${number}`), join(copy, `state.${number}`), { recursive: true });
     const search = await promiseOf(findSnapshot(new LevelStores(copy)));
     const store = search.snapshot?.store;
-    if (store !== undefined) await new Promise((resolve) => store.close(resolve));
+    if (store !== undefined) await new Promise((closed) => store.close(closed));
     return search;
   } finally {
     await rm(copy, { recursive: true, force: true });
+  }
+}
+
+/**
+ * The time of the last write in the folder, ms since 1970; null if it has none. The times of its files would not do: a
+ * copy changes them, and so does a member that runs without a leader.
+ */
+export function timeOf({ recovery: { entries }, search }: FolderContents): number | null {
+  for (const entry of entries.toReversed()) {
+    const atMs = entry.kind === "command" ? timeOfCommands(entry.payload) : 0;
+    // Later entries have only cluster time, which never runs faster than real time.
+    if (atMs > 0) return atMs + entries.at(-1)!.clusterTime - entry.clusterTime;
+  }
+  let newestMs = 0;
+  try {
+    for (const record of search.snapshot?.records ?? []) newestMs = Math.max(newestMs, timeIn(record));
+  } catch {
+    // `replayedState` reports what cannot be decoded.
+  }
+  return newestMs > 0 ? newestMs : null;
+}
+
+/** 0 if the entry has no time, or cannot be decoded. */
+function timeOfCommands(payload: Uint8Array): number {
+  try {
+    return decodeEntry(payload).envelopes.findLast((envelope) => labelIn(envelope) === null)?.at ?? 0;
+  } catch {
+    return 0;
   }
 }
 
@@ -82,10 +162,12 @@ export function replayedState(
   const snapshot = usesSnapshot ? search.snapshot : null;
   if (snapshot === null && (base.last.index > 0 || entries[0]?.index !== 1))
     return "there is no state snapshot, and the log does not reach back to its beginning";
+  if (recovery.recovering !== null && base.last.index === 0 && entries.length === 0)
+    return "it has lost its state, and has not received it again";
   const unapplied = entries.filter(({ index }) => index > (snapshot?.summary.base.last.index ?? 0));
   let what = "what the folder holds";
   try {
-    const registry = Machine.load(snapshot?.records ?? []);
+    const registry = takeSteps(Machine.loadInSteps(snapshot?.records ?? []), Infinity)!;
     for (const entry of unapplied) {
       what = `log entry ${entry.index}`;
       if (entry.kind !== "command" || skipped.includes(entry.index)) registry.advance(entry.clusterTime);

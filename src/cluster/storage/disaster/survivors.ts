@@ -12,7 +12,7 @@ import { findOwner, type Owner } from "../identity.ts";
 import { StorageRefusal } from "../refusal.ts";
 import { watermarkPath } from "../watermark.ts";
 import { hasWrongState, keptInWords, keptStateIn, wrongStateInWords } from "../wrong-state.ts";
-import { type FolderContents, readFolder, replayedState, type StateSize } from "./read-folder.ts";
+import { type FolderContents, readFolder, replayedState, type StateSize, timeOf } from "./read-folder.ts";
 
 export interface Survivor {
   readonly dir: string;
@@ -20,7 +20,7 @@ export interface Survivor {
   readonly clusterId: string;
   /** The last entry that it holds. */
   readonly last: EntryId;
-  /** About when it was written last, ms since 1970. */
+  /** The time of its last write, ms since 1970. Only a folder without any write is dated by its files. */
   readonly writtenAtMs: number;
   /** Up to where its state snapshot has applied the log; 0 when it has none. */
   readonly appliedIndex: number;
@@ -48,7 +48,7 @@ export async function readSurvivor(dir: string, skipped: readonly Index[] = []):
   try {
     const folder = await readFolder(dir);
     const { memberId, clusterId } = ownerOf(dir, folder);
-    const { identity, search, recovery } = folder;
+    const { search, recovery } = folder;
     const { term, index } = recovery.entries.at(-1) ?? recovery.base.last;
     const state = replayedState(folder, skipped);
     const isWrong = hasWrongState(dir);
@@ -57,15 +57,16 @@ export async function readSurvivor(dir: string, skipped: readonly Index[] = []):
       memberId,
       clusterId,
       last: { term, index },
-      writtenAtMs: statSync(join(dir, watermarkPath), { throwIfNoEntry: false })?.mtimeMs ?? Date.now(),
+      writtenAtMs:
+        timeOf(folder) ??
+        statSync(join(dir, watermarkPath), { throwIfNoEntry: false })?.mtimeMs ??
+        Date.now(),
       appliedIndex: recovery.usesSnapshot ? (search.snapshot?.summary.base.last.index ?? 0) : 0,
       state: typeof state === "string" ? null : { instances: state.instances, revision: state.revision },
       isWrong,
       damage: [
         ...(isWrong ? [`${wrongStateInWords}, so it is used only if it is named alone`] : []),
-        ...(identity.kind === "read" ? [] : [`identity.json is ${identity.kind}`]),
-        ...recovery.damage,
-        ...search.damage,
+        ...folder.damage,
         ...(typeof state === "string" ? [state] : []),
       ],
       records: () => {

@@ -5,7 +5,7 @@
  * same one.
  */
 
-import { mkdir, rm } from "node:fs/promises";
+import { lchown, lstat, mkdir, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { Level } from "level";
 import { StorageRefusal } from "../refusal.ts";
@@ -39,5 +39,22 @@ async function lockedDatabase(folder: string, dir: string): Promise<Level> {
     throw new StorageRefusal(
       `the data folder ${dir} is in use by another process: stop that one first, or choose another folder`,
     );
+  } finally {
+    // Some file systems refuse this even to root. The lock works all the same.
+    await giveToOwner(folder, dir).catch(() => {});
   }
+}
+
+/** LevelDB writes files whenever it is opened. After a tool was run with sudo, they must still be the member's. */
+async function giveToOwner(folder: string, dir: string): Promise<void> {
+  if (process.geteuid?.() !== 0) return;
+  const { uid, gid } = await stat(dir);
+  // Links could lead out of the data folder.
+  if (uid === 0 || !(await lstat(folder)).isDirectory()) return;
+  for (const name of await readdir(folder)) {
+    const path = join(folder, name);
+    const isOfLevel = /^(CURRENT|LOCK|LOG(\.old)?|MANIFEST-\d+|\d+\.log)$/.test(name);
+    if (isOfLevel && (await lstat(path)).nlink === 1) await lchown(path, uid, gid);
+  }
+  await lchown(folder, uid, gid);
 }
