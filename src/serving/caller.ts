@@ -13,6 +13,7 @@ import { inVersionInForce, registrationInForce } from "./legacy/any-version.ts";
 import { clientGone, isClientGone, signalOf, type IncomingRequest } from "./request.ts";
 import { needsOf, type Need } from "./access/command-rights.ts";
 import {
+  registerAgain,
   renewalError,
   unknownStaleMs,
   type ClusterOperations,
@@ -299,13 +300,16 @@ export class AdmittedCaller implements Caller {
     if (this.rights !== Rights.all)
       for (const { key } of renewals) this.must(this.#onServices, serviceResource(key));
     const { member } = this.#host.running();
-    const deadlines = renewals.map(({ key, status }) =>
-      status === null ? member.registry.plainDeadline(key) : null,
+    const isOwn = this.request === this.core.own.request;
+    const areOutdated = renewals.map(({ key }) => !isOwn && member.registry.isUnheardSinceRestore(key));
+    const deadlines = renewals.map(({ key, status }, i) =>
+      status === null && !areOutdated[i] ? member.registry.plainDeadline(key) : null,
     );
-    return this.inRound(deadlines, timeoutMs, async () => {
+    const results = await this.inRound(deadlines, timeoutMs, async () => {
       if (this.#host.pause.isRecent) await this.#mustStillWait();
       return member.renew(renewals, timeoutMs, () => isClientGone(this.request));
     });
+    return results.map((result, i) => (result.ok && areOutdated[i] ? registerAgain : result));
   }
 
   renewLease(id: string, timeoutMs: number = timeouts.writeMsDefault): Promise<RenewalResult> {

@@ -59,3 +59,15 @@ export type ClusterOperations = Pick<
    */
   polling(key: InstanceKey): Promise<Json<"polling">>;
 };
+
+/**
+ * The response to the first heartbeat after a restore. That heartbeat counts all the same, so a provider that never
+ * registers again stays listed.
+ */
+export const registerAgain = {
+  ok: false,
+  code: "not_registered",
+  detail: "The cluster was restored, and may have an outdated registration of this instance. Register again.",
+  outcome: "not_applied",
+  retryAfterMs: null,
+} as const;

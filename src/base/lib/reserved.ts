@@ -40,3 +40,9 @@ export const aliveCheckId = "serfHealth";
 
 /** A metadata key of a node whose agent knows several members. */
 export const failsOverMark = "rollcall.agent.failsOver";
+
+/**
+ * The framework and the base path of the key that announces an instance. In the metadata, because mass-expiry protection
+ * can keep an instance longer than its key.
+ */
+export const environmentMark = "rollcall.environment";

@@ -28,6 +28,7 @@ import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { compareText } from "../../base/lib/names.ts";
 import { filterInSteps, sortInSteps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/overload/long-work.ts";
+import { isStandIn, standInId } from "../../state/keyspace/ended-sessions.ts";
 
 /** Shorter leases become this long. As in etcd. */
 const ttlMin = 2;
@@ -39,6 +40,10 @@ export async function grant(
   const ttl = Math.max(request.ttl, ttlMin);
   if (ttl * 1_000 > keyspaceLimits.leaseTtlMsMax) throw etcdError("ttlTooLarge");
   const id = request.id === 0n ? randomId() : request.id;
+  // A mutex names its key after its lease. It would take the restored key for its own, and lose it without notice.
+  const standIn = standInId(nameOf(id));
+  if (isStandIn(call.caller.view.lease(standIn)))
+    await call.caller.attempt({ kind: "revokeLease", id: standIn });
   const { revision } = await call.caller.write({
     kind: "grantLease",
     id: nameOf(id),

@@ -34,6 +34,8 @@ export async function keepRegistered(
     await caller.renew({ key, incarnation: null, status: null }, options.timeoutMs);
   } catch (error) {
     if (!(error instanceof RollcallError && error.code === "not_registered")) throw error;
+    // After a restore it is still there, and its id says that the address is right.
+    if (caller.view.instance(key) !== null) return;
     await caller.write(
       { kind: "register", ...key, declared, session: null, ifAbsent: false, ifRevision: null },
       options,

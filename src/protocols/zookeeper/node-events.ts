@@ -5,6 +5,7 @@ import { parentOf, pathOf } from "../../state/keyspace/node-names.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import type { ListChange } from "../common/keys/drained-providers.ts";
 import { linkOfSession } from "./tree.ts";
+import { isStandIn } from "../../state/keyspace/ended-sessions.ts";
 
 export const watchEvents = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;
 export type WatchEvent = (typeof watchEvents)[keyof typeof watchEvents];
@@ -41,8 +42,9 @@ export function* nodeEventsOf(registry: MachineView, changes: readonly ListChang
   }
 }
 
-/** A link's copy gives way without a deletion, or consumers would drop a running provider for a moment. */
+/** A link's copy and a restored node give way without a deletion, or consumers would drop a running provider. */
 function isReplaced(registry: MachineView, { before, after }: ListChange): boolean {
   if (before === null || after === null || before.createRevision === after.createRevision) return false;
-  return before.lease === "" || linkOfSession(registry, before.lease) === null;
+  if (before.lease === "") return true;
+  return !isStandIn(registry.lease(before.lease)) && linkOfSession(registry, before.lease) === null;
 }

@@ -26,6 +26,7 @@ import {
 } from "./tree.ts";
 import { watchEvents } from "./node-events.ts";
 import { watched, type Watcher, type Watches } from "./watches.ts";
+import { awaitsProvider } from "./restored-nodes.ts";
 
 export interface Reader extends Client {
   readonly watches: Watches;
@@ -87,6 +88,9 @@ function readNode(reader: Reader, operation: number, request: JuteReader, writer
   // A missing node can be watched too, until it is created.
   if (isWatched && (node !== null || operation === operations.exists)) watch(reader, path, what);
   if (node === null) throw new ZooKeeperError("noNode");
+  // Some providers create their node only if it does not exist. Consumers read lists and data, and keep finding it.
+  if (operation === operations.exists && !isWatched && awaitsProvider(registry, node))
+    throw new ZooKeeperError("noNode");
   switch (operation) {
     case operations.getData:
       writer.buffer(dataOf(registry, node));

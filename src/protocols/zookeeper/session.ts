@@ -18,6 +18,8 @@ import { ZooKeeperError } from "./errors.ts";
 import { resumedName } from "../../state/keyspace/node-names.ts";
 import { sessionLimits, sessionName } from "./tree.ts";
 import { isServing } from "../../serving/clients/sending-away.ts";
+import { standInPassword } from "../../state/keyspace/ended-sessions.ts";
+import { removeRestoredNodes } from "./restored-nodes.ts";
 
 /** A third of the timeout may have passed since the last ping, and Java's client pauses up to 2 s before it connects. */
 const movableFromMs = 10_000;
@@ -79,7 +81,9 @@ export class Session {
       return new Session(core, { id: newId, password: randomBytes(16), timeoutMs }, false);
     }
     const lease = own.view.lease(sessionName(id));
-    if (lease === null || !password.equals(lease.data)) return null;
+    if (lease === null) return null;
+    if (standInPassword(password).equals(lease.data)) await removeRestoredNodes(own, lease);
+    if (!password.equals(lease.data)) return null;
     const session = new Session(core, { id, password: Buffer.from(password), timeoutMs: lease.ttlMs }, true);
     return (await session.#continue()) ? session : null;
   }

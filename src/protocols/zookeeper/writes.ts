@@ -38,6 +38,7 @@ import {
   removalOf,
 } from "../../state/keyspace/node-names.ts";
 import { checkPath, childrenOf, linkOfSession, nodeAt, writeStat } from "./tree.ts";
+import { awaitsProvider } from "./restored-nodes.ts";
 
 export interface Step {
   readonly operation: Operation;
@@ -176,7 +177,7 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
       isEphemeral: lease !== "",
       isContainer: kind === kinds.container,
       accessList: isOpen(accessList) ? null : bytesOfList(accessList),
-      replacesLease: isSequential ? null : leaseOfCopy(name, by),
+      replacesLease: isSequential ? null : leaseThatGivesWay(name, by),
       instance,
     }),
     writeResponse: (writer, results, registry) => {
@@ -207,10 +208,13 @@ function withoutOverwrite({ registry, session }: Client, node: NewNode): Write["
 
 /**
  * A link may hold a copy of the node that the provider has in its old ZooKeeper. When the provider moves here, its own
- * node replaces the copy. After `NodeExists` it would rely on a node that the link is about to delete.
+ * node replaces the copy. After `NodeExists` it would rely on a node that the link is about to delete. The same holds
+ * for its node from before a restore.
  */
-function leaseOfCopy(name: string, by: Client): string | null {
-  const lease = by.registry.key(name)?.lease ?? "";
+function leaseThatGivesWay(name: string, by: Client): string | null {
+  const node = by.registry.key(name);
+  const lease = node?.lease ?? "";
+  if (awaitsProvider(by.registry, node)) return lease;
   return lease === "" || lease === by.session.name || linkOfSession(by.registry, lease) === null
     ? null
     : lease;

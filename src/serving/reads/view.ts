@@ -228,6 +228,10 @@ export class View implements MachineView {
     return this.#found(this.#forService(key.namespace, key.service).deadline(key));
   }
 
+  isUnheardSinceRestore(key: InstanceKey, check?: string): boolean {
+    return this.#all.isUnheardSinceRestore(key, check) && this.#seesService(key);
+  }
+
   plainDeadline(key: InstanceKey, check?: string) {
     return this.#forService(key.namespace, key.service).plainDeadline(key, check);
   }

@@ -31,7 +31,7 @@ import type { StateRecord } from "../common/record-format.ts";
 import type { UsageView } from "../common/usage.ts";
 import type { StateChanges } from "../common/records.ts";
 import { hasChecks } from "../registry/data/service.ts";
-import { confirmationsOfSoleKeys } from "../legacy/machine/sole-key-before-9.ts";
+import { confirmationsOfSoleKeys, findSoleKeys } from "../legacy/machine/sole-key-before-9.ts";
 import { MachineState } from "./state.ts";
 import type { KeyQuery, KeysFound, KeyspaceUse, LeaseState } from "../keyspace/view.ts";
 import type {
@@ -46,6 +46,8 @@ import type { EventsSince, MachineView, QuotaUse } from "./view.ts";
 import { keyspaceLimitsOf } from "../keyspace/limits.ts";
 import { bytesOf, leaseHeapBytes } from "../keyspace/keyspace.ts";
 import type { AdministrationView } from "../administration/view.ts";
+import { endSessions } from "../keyspace/ended-sessions.ts";
+import { isUnheardSince, lastRestoreKey, readLastRestore, type LastRestore } from "./last-restore.ts";
 
 const revisionLeap = 2 ** 40;
 
@@ -53,6 +55,8 @@ export class Machine implements MachineView {
   readonly administration: AdministrationView;
   readonly expiry: ExpiryView;
   readonly #state: MachineState;
+  /** Read once, because every renewal needs it, and no entry changes it. */
+  #lastRestore: LastRestore | null = null;
 
   constructor(state: MachineState = new MachineState()) {
     this.#state = state;
@@ -113,6 +117,13 @@ export class Machine implements MachineView {
       service.revision = revision;
       changed.put(service);
     }
+  }
+
+  /** The last step of a restore, after `leapAhead`. */
+  endSessions(): void {
+    endSessions({ state: this.#state.registry, keyspace: this.#state.keyspace });
+    takeSteps(findSoleKeys(this.#state), Infinity);
+    this.#lastRestore = null;
   }
 
   /** The cluster time at which the leader must propose the next `expire`, unless a hold keeps it; null for none. */
@@ -179,6 +190,12 @@ export class Machine implements MachineView {
     const { definition, result } = instance.checks[position] ?? {};
     if (definition?.kind !== "ttl" || result?.status !== "passing" || result.isHeld) return null;
     return { dueAt: checkDeadlines[position]!, ttlMs: definition.ttlMs };
+  }
+
+  isUnheardSinceRestore(key: InstanceKey, check?: string): boolean {
+    const restore = (this.#lastRestore ??= readLastRestore(this.key(lastRestoreKey)));
+    const registration = restore.revision === 0 ? null : this.#state.registry.catalog.find(key);
+    return registration !== null && isUnheardSince(restore, registration, check);
   }
 
   load(key: InstanceKey): number | null {

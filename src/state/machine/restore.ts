@@ -1,6 +1,6 @@
 /**
  * What changes in a state that begins a new cluster. Clients have seen later states of the old cluster, and maybe of an
- * earlier restore of the same backup. Nothing that they compare may go back.
+ * earlier restore of the same backup. Nothing that they compare may go back, and no session may go on unaware.
  */
 
 import { timeInWords } from "../../base/lib/in-words.ts";
@@ -9,6 +9,7 @@ import { isInForce } from "../common/versions.ts";
 import { listClockKey, perTermMs, putListClock, readListClock } from "../keyspace/list-clock-key.ts";
 import type { Envelope } from "./commands.ts";
 import type { Machine } from "./machine.ts";
+import { putLastRestore } from "./last-restore.ts";
 
 /** Where a state comes from, and when it is restored. Times are on the wall clock, ms since 1970. */
 export interface Restoration {
@@ -28,7 +29,8 @@ export function continueAfterRestore(machine: Machine, { term, savedAtMs, nowMs 
   const terms = term + unknownTerms.atOnce + Math.max(0, nowMs - savedAtMs) / unknownTerms.everyMs;
   const leadMs = readListClock(machine.key(listClockKey)).leadMs + Math.ceil(terms * perTermMs);
   const put = putListClock({ offsetMs: nowMs + leadMs - machine.clusterTime, leadMs });
-  const command = { kind: "transaction", compare: [], success: [put], failure: [] } as const;
+  const success = [put, putLastRestore(machine.clusterTime)];
+  const command = { kind: "transaction", compare: [], success, failure: [] } as const;
   const envelope = { command, member: "", at: nowMs, idempotencyKey: null, by: null };
   const detail = `the state was ${timeInWords(Math.max(0, nowMs - savedAtMs))} old`;
   const action = { kind: "recordAction", action: "cluster.restore", subject: "cluster", detail } as const;
@@ -40,6 +42,7 @@ export function continueAfterRestore(machine: Machine, { term, savedAtMs, nowMs 
     envelopes.push({ ...envelope, command: { kind: "expireLogins", until: Number.MAX_SAFE_INTEGER } });
   machine.apply({ version: machine.commandVersion, envelopes }, machine.clusterTime);
   machine.leapAhead(nowMs * revisionsPerMs);
+  machine.endSessions();
 }
 
 /** The names of the stored tokens that work in the new cluster, whatever happened to them in the old one since. */

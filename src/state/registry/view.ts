@@ -116,6 +116,8 @@ export interface RegistryView {
    * example, a renewal that follows the end of a presence connection clears the instance's suspicion.
    */
   plainDeadline(key: InstanceKey, check?: string): Deadline | null;
+  /** Whether the instance comes from a restored state, and its lease or this TTL check has had no heartbeat since. */
+  isUnheardSinceRestore(key: InstanceKey, check?: string): boolean;
   /** The share of its capacity that the instance uses, 0 to 1; null when its last renewal did not say. */
   load(key: InstanceKey): number | null;
   /** By id, without those that are unknown. */

@@ -6,9 +6,10 @@
 import { registerHooks } from "node:module";
 import { plant } from "./plant.ts";
 import { mutants } from "./mutants.ts";
+import { sessionsGoOn } from "../../real-clusters/worst-day/bugs.ts";
 
 const name = process.env["PLANTED_MUTANT"];
-const mutant = mutants.find((each) => each.name === name);
+const mutant = [...mutants, sessionsGoOn].find((each) => each.name === name);
 if (mutant === undefined) throw new Error(`there is no mutant "${name}"`);
 const url = new URL(`../../../src/${mutant.file}`, import.meta.url).href;
 

@@ -7,9 +7,11 @@ import {
 } from "../../../src/state/keyspace/list-clock-key.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { continueAfterRestore, validTokens, type Restoration } from "../../../src/state/machine/restore.ts";
-import { transaction } from "../keyspace/keys.ts";
+import { bytes, put, transaction } from "../keyspace/keys.ts";
 import { register } from "../../support/commands.ts";
 import { Harness } from "./harness.ts";
+import { commandVersion, ruleVersions } from "../../../src/state/common/versions.ts";
+import { standInId } from "../../../src/state/keyspace/ended-sessions.ts";
 
 const noon = Date.UTC(2027, 0, 1, 12);
 const minuteMs = 60_000;
@@ -97,3 +99,33 @@ test("a restore leaves an entry in the audit trail", () => {
     restore(recordsOf(harness), { nowMs: noon + 5 * minuteMs }).administration.audit({ limit: 1 }),
   ).toMatchObject([{ action: "cluster.restore", detail: "the state was 5m old", protocol: "member" }]);
 });
+
+const versionsWithKeys = Array.from(
+  { length: commandVersion - ruleVersions.keys + 1 },
+  (_, i) => ruleVersions.keys + i,
+);
+
+test.each(versionsWithKeys)(
+  "in a state of version %d, the leases of clients end, and their keys and instances stay for the TTL",
+  (version) => {
+    const harness = new Harness(version);
+    const [etcd, nacos] = ["etcd/0000000000000001", "nacos/update/1"];
+    const ids = [etcd, standInId(etcd), "consul/00000000-0000-0000-0000-000000000001", nacos];
+    for (const [i, id] of ids.entries()) {
+      harness.ok({ kind: "grantLease", id, ttlMs: 10_000, atEnd: "delete", data: bytes("") });
+      const instance = {
+        namespace: "default",
+        service: `web${i}`,
+        id: "a",
+        declared: register("a").declared,
+      };
+      harness.ok(transaction([put(id, "", { lease: id, instance })]));
+    }
+    const machine = restore(recordsOf(harness), {});
+    expect(ids.filter((id) => machine.lease(id) !== null)).toEqual([nacos]);
+    expect(ids.map((id) => machine.instanceOf(machine.key(id)!)?.id)).toEqual(["a", "a", "a", "a"]);
+    harness.registry = machine;
+    harness.pass(10_001);
+    expect([machine.instanceCount, machine.hasLeases, machine.key(etcd)]).toEqual([0, false, null]);
+  },
+);

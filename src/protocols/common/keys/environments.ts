@@ -4,9 +4,7 @@
  */
 
 import type { Declaration } from "../../../state/registry/model.ts";
-
-/** In the metadata, because mass-expiry protection can keep an instance longer than its key. */
-const metadataKey = "rollcall.environment";
+import { environmentMark } from "../../../base/lib/reserved.ts";
 
 /** Such as `rpcx:rpcx_test`. Leading slashes do not count, because they differ between protocols. */
 export function environmentName(framework: string, basePath: readonly string[]): string {
@@ -14,11 +12,11 @@ export function environmentName(framework: string, basePath: readonly string[]):
 }
 
 export function withEnvironment(declared: Declaration, environment: string): Declaration {
-  return { ...declared, metadata: [...declared.metadata, [metadataKey, environment]] };
+  return { ...declared, metadata: [...declared.metadata, [environmentMark, environment]] };
 }
 
 export function environmentIn({ metadata }: Declaration): string | undefined {
-  return metadata.find(([key]) => key === metadataKey)?.[1];
+  return metadata.find(([key]) => key === environmentMark)?.[1];
 }
 
 /** Whether these are two environments of one framework. */

@@ -35,6 +35,7 @@ import {
   withStoredWeights,
   type Described,
 } from "../translation/service-definitions.ts";
+import { registerAgain } from "../../../serving/member.ts";
 
 const serviceBody = body(
   fields({
@@ -143,9 +144,12 @@ async function report(call: ConsulCall, status: CheckStatus, output: string): Pr
     const { definition } = checksOf(instance).find((check) => check.definition.id === id) ?? {};
     if (definition !== undefined && isProbe(definition))
       throw new RollcallError("unavailable", `CheckID ${preview(id)} does not have associated TTL`);
-    if (definition === undefined || !isNode(instance))
-      return reportCheck(call.caller, instance, id, status, output);
-    await reportCheck(await reporterOn(call, instance, definition), instance, id, status, output);
+    if (definition !== undefined && isNode(instance))
+      return reportCheck(await reporterOn(call, instance, definition), instance, id, status, output);
+    const isOutdated = status === "passing" && call.caller.view.isUnheardSinceRestore(instance, id);
+    await reportCheck(call.caller, instance, id, status, output);
+    if (isOutdated)
+      throw new RollcallError("not_found", `Unknown check ID ${preview(id)}. ${registerAgain.detail}`);
   });
   return done;
 }

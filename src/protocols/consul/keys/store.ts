@@ -57,7 +57,8 @@ async function revisionAfter(call: ConsulCall, { name, otherSpelling }: MeantKey
   const { caller } = call;
   const range = rangeOf(call, name);
   const seen = seenRevision(call);
-  const isWaiting = seen !== null && (await catchesUp(call, [anyKey()], () => caller.view.revision >= seen));
+  const isWaiting =
+    seen !== null && (await catchesUp(call, [anyKey()], () => hasReached(caller, range, seen)));
   if (!isWaiting) return presentRevision(caller, range);
   const changes = caller.core.shared(RecentChanges);
   const newest = keysIn(caller.view, range).reduce((max, key) => Math.max(max, key.modRevision), -1);
@@ -76,6 +77,12 @@ async function revisionAfter(call: ConsulCall, { name, otherSpelling }: MeantKey
     ...(followsStore && { endsEarly: (end) => caller.core.shared(EmptyWaits).add(seen, end) }),
   });
   return keyRevision(caller, range) ?? (end === "met" || isOutdated() ? caller.view.revision : seen);
+}
+
+/** A restore can take a key back to before the client's index, although the revision of the whole state leaps ahead. */
+function hasReached(caller: Caller, range: KeyRange, seen: number): boolean {
+  const { revision, compactedRevision } = caller.view;
+  return seen <= (seen < compactedRevision ? presentRevision(caller, range) : revision);
 }
 
 function presentRevision(caller: Caller, range: KeyRange): number {

@@ -221,6 +221,9 @@ async function keepAlive(call: NacosCall, key: InstanceKey): Promise<Instance | 
     return view.instance(key) ?? present;
   } catch (error) {
     if (!(error instanceof RollcallError && error.code === "not_registered")) throw error;
+    // After a restore it is still there. A registration from the fields of a heartbeat would enable it.
+    const restored = view.instance(key);
+    if (restored !== null && !isEnabled(restored.declared)) return restored;
     return call.caller.hasWaitedForRound ? present : null;
   }
 }

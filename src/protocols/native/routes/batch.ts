@@ -15,6 +15,7 @@ import type { Caller, SuccessOf } from "../../../serving/contract.ts";
 import { ReadBudget } from "../../common/read-budget.ts";
 import { toMonitoring } from "../schema/checks.ts";
 import { completePatch, storedBytes } from "./patches.ts";
+import { registerAgain } from "../../../serving/member.ts";
 
 export const applyBatch: Endpoint = write({
   id: "applyBatch",
@@ -32,8 +33,13 @@ export const applyBatch: Endpoint = write({
     const given = call.body.operations.map((one) => inNamespace(call, one));
     checkResponseSize(call.caller, given);
     const operations = given.map((one) => toCommand(call.caller, one));
+    const { view } = call.caller;
+    const areOutdated = given.map((one) => one.op === "renew" && view.isUnheardSinceRestore(one));
     const { results, revision } = await call.write({ kind: "batch", operations });
-    return json(200, { results: results.map((result) => resultJson(result, call)), revision });
+    const shown = results.map((one, i) =>
+      one.ok && areOutdated[i] ? { ...registerAgain, revision: null } : one,
+    );
+    return json(200, { results: shown.map((result) => resultJson(result, call)), revision });
   },
 });
 
