@@ -702,6 +702,12 @@ export const cluster = z
       .describe(
         "The checks of the responding member, as in /readyz. `detail` says what is wrong and what to do. A check that is ok may have one too.",
       ),
+    restoredFrom: z
+      .string()
+      .optional()
+      .describe(
+        "The id of the cluster whose state this one began with. Absent if it began empty, or was restored before 1.4.",
+      ),
     platform: z
       .enum(["kubernetes", "container", "systemd"])
       .optional()

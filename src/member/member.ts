@@ -5,7 +5,8 @@
 
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { foreignCallChecks, wipedCheck } from "../api/diagnosis/cluster.ts";
+import { wipedCheck } from "../api/diagnosis/cluster.ts";
+import { foreignCallChecks } from "../api/diagnosis/two-clusters.ts";
 import type { ReadinessCheck } from "../api/types.ts";
 import { advertisedUrls, knownHostNames, type Urls } from "../base/config/addresses.ts";
 import { protocolTraits } from "../base/config/gateways.ts";
@@ -27,7 +28,6 @@ import { defaultAdmissionLimits } from "../serving/overload/admission.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import { Metrics } from "../serving/metrics/metrics.ts";
 import { Bootstrap, type BootstrapState } from "../cluster/replica/bootstrap/bootstrap.ts";
-import { foreignCluster } from "../cluster/replica/bootstrap/foreign-cluster.ts";
 import { formerCluster, JoinClient } from "../cluster/replica/bootstrap/join-client.ts";
 import type { Disagreement } from "../cluster/replica/observer.ts";
 import { Replica, stateDiffers } from "../cluster/replica/replica.ts";
@@ -65,6 +65,10 @@ import { Rejoining, rejoiningTickMs } from "./rejoining.ts";
 import { backupTickMs, ScheduledBackups } from "./scheduled-backups.ts";
 import { NextStart, type OptionsFile } from "./next-start.ts";
 import { Garbage, garbageTickMs } from "./garbage.ts";
+import { Succession, successionTickMs } from "./succession.ts";
+import { EarlierBackups, earlierBackupsEveryMs } from "./earlier-backups.ts";
+import { originOf } from "../state/machine/origin.ts";
+import { RollcallError } from "../base/lib/errors.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 
 type MemberConfig = Config & { readonly id: string };
@@ -86,6 +90,9 @@ const folderCheckAtRestMs = 5_000;
 
 /** How long a founder listens for an earlier cluster, milliseconds. Its members try again at least every 3 s. */
 const founderListensMs = 4_000;
+
+const seedIsUnused =
+  "Its restored state is not used while that cluster runs. To finish the restore, stop the other members, and restore on each of them too";
 
 const cannotContinue = "This member could not continue; its log says why.";
 
@@ -113,6 +120,8 @@ export class Member {
   /** Made for the first request. It never changes. */
   #openApi: Promise<object> | null = null;
   #backups: ScheduledBackups | null = null;
+  #earlierBackups: EarlierBackups | null = null;
+  #succession: Succession | null = null;
   #rejoining: Rejoining | null = null;
   #stopTicks: () => void = () => {};
   /** Entering the cluster, which may take until other members are up. Never rejects. */
@@ -198,7 +207,7 @@ export class Member {
       ],
       operatorChecks: () => [
         ...(this.#replica === null ? [] : this.#nextStart.checks(this.#replica.status.membership)),
-        ...foreignCallChecks(config.id, this.#network.foreignCalls()),
+        ...this.#checksOfOtherClusters(),
       ],
       confirmWeaknesses: async () => {
         await Promise.all([this.reloadCredentials(), this.#checkFolder()]);
@@ -316,6 +325,15 @@ export class Member {
     await Promise.all([this.#credentialFiles.check(), this.#peerSecret?.reload(), this.#nextStart.check()]);
   }
 
+  #checksOfOtherClusters(): readonly ReadinessCheck[] {
+    if (this.#replica === null) return [];
+    const { id, registry } = this.#replica;
+    return [
+      ...[this.#succession, this.#earlierBackups].flatMap((part) => part?.checks() ?? []),
+      ...foreignCallChecks(id, this.#network.foreignCalls(), originOf(registry)?.clusterId),
+    ];
+  }
+
   #checksOfPeers(): readonly ReadinessCheck[] {
     if (this.#replica === null) return [];
     const { status, wipedPeers } = this.#replica;
@@ -336,7 +354,6 @@ export class Member {
     const { clusterId } = this.#storage.identity;
     const isNew = clusterId === null;
     if (isNew) await bootstrap.run();
-    else await this.#mustBeSameCluster(clusterId);
     if (this.#stopping !== null) return;
     if (isNew) this.#logger.info({ clusterId: this.#storage.identity.clusterId }, "joined cluster");
     await this.#runReplica(bootstrap, urls, isNew);
@@ -381,12 +398,13 @@ export class Member {
     );
     if (!isNew) logRecovered(replica, report.tookMs + nodeClock.monotonicMs() - startedMs, this.#logger);
     this.#storage.forgetRecovered();
+    if (!(await this.#mayTakePart(bootstrap, replica, isNew))) return;
     this.#replica = replica;
     bootstrap.setReplica(replica);
     this.#metrics.sampleWith(() => sampleOf(replica, this.#network));
     const rejoining = new Rejoining(replica, this.#network, this.#logger);
     this.#rejoining = rejoining;
-    this.#core.setMember(replica);
+    const stopWaiting = this.#serveWithState(replica);
     this.#network.start(clusterId, replica);
     replica.start();
     this.#scheduleBackups(replica);
@@ -406,10 +424,53 @@ export class Member {
     });
     this.#stopTicks = () => {
       stopTicks();
+      stopWaiting();
       stopRejoining();
       stopCollections();
       stopChecks();
     };
+  }
+
+  /** False if a restore has replaced the cluster. The member then stays up, so that a supervisor does not restart it forever. */
+  async #mayTakePart(bootstrap: Bootstrap, replica: Replica, isNew: boolean): Promise<boolean> {
+    const succession = new Succession(this.#config, replica, this.#network, this.#logger);
+    this.#succession = succession;
+    bootstrap.setSuccession(succession);
+    await succession.start(isNew);
+    if (succession.refusal !== null) {
+      this.#logger.error({ reason: succession.refusal }, "replaced by another cluster");
+      this.#core.setWaiting([succession.refusal]);
+      return false;
+    }
+    this.#core.every("search for a successor", successionTickMs, async () => {
+      if (succession.refusal !== null) return;
+      await succession.tick();
+      if (succession.refusal !== null) this.#leaveForSuccessor(succession.refusal);
+    });
+    return this.#stopping === null;
+  }
+
+  /** Ends the process, because only closed connections send the clients of every protocol to another member. */
+  #leaveForSuccessor(reason: string): void {
+    this.#logger.error({ reason }, "replaced by another cluster");
+    this.#core.refuseAll(new RollcallError("unavailable", reason));
+    this.#end.reject(new StartError(cannotContinue));
+  }
+
+  /** A new learner serves only when it has a state, because its lists would be empty. Returns how to stop waiting. */
+  #serveWithState(replica: Replica): () => void {
+    const lacksState = (): boolean => {
+      const { membership, lastIndex, recovering } = replica.status;
+      return lastIndex <= 1 && !recovering && !membership.voters.includes(replica.id);
+    };
+    const look = (): void => {
+      if (lacksState()) return this.#core.setWaiting(["it waits for the state from the leader"]);
+      stop();
+      if (this.#stopping === null) this.#core.setMember(replica);
+    };
+    const stop = every(this.#config.tickMs, look);
+    look();
+    return stop;
   }
 
   #withdraw(replica: Replica, disagreement: Disagreement): void {
@@ -448,13 +509,18 @@ export class Member {
     const backups = new ScheduledBackups({ dir, intervalMs, keep }, replica, this.#logger, this.#metrics);
     this.#core.every("scheduled backups", backupTickMs, () => backups.tick());
     this.#backups = backups;
+    const earlier = new EarlierBackups(dir, replica);
+    this.#core.every("search for earlier backups", earlierBackupsEveryMs, () => earlier.look());
+    this.#earlierBackups = earlier;
+    void earlier.look();
   }
 
   /** Reports why this member does not serve yet: in `/readyz` and in the log. */
   #reportWaiting({ kind, why: found, serverUrl }: BootstrapState, { peerUrl, clientUrl }: Urls): void {
     const { id, join } = this.#config;
-    const { kept } = this.#storage;
-    const why = kept === null ? found : `${keptInWords(kept)}; ${found}`;
+    const { kept, seed } = this.#storage;
+    const unused = seed !== null && kind !== "waiting" ? `. ${seedIsUnused}` : "";
+    const why = kept === null ? found + unused : `${keptInWords(kept)}; ${found}`;
     const server = serverUrl === null ? "" : ` --server ${serverUrl}`;
     const command = {
       waiting: null,
@@ -471,21 +537,9 @@ export class Member {
       this.#logger.warn({ reason: why, ...(command !== null && { command }) }, "not a member of the cluster");
   }
 
-  async #mustBeSameCluster(clusterId: string): Promise<void> {
-    const { id, data, members } = this.#config;
-    const foreign = await foreignCluster(clusterId, {
-      others: members.filter((member) => member.id !== id),
-      client: this.#network.bootstrap,
-      scheduler: nodeScheduler,
-    });
-    if (foreign === null) return;
-    throw new StartError(
-      `The data folder ${data} belongs to cluster ${clusterId}, but the members listed with --members to cluster ${foreign}: correct one of the two.`,
-    );
-  }
-
   #fail(error: unknown): void {
     if (error instanceof StartError) return this.#end.reject(error);
+    if (error instanceof StorageRefusal) return this.#end.reject(new StartError(asSentence(error.message)));
     this.#logger.error({ err: error }, "could not join the cluster");
     this.#end.reject(new StartError(cannotContinue));
   }

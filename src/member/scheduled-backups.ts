@@ -27,6 +27,21 @@ export const backupTickMs = 500;
 /** The longest pause after a failure, milliseconds. */
 const retryMs = 60_000;
 
+export interface BackupName {
+  readonly name: string;
+  readonly member: string;
+  /** The start of the cluster's id. */
+  readonly cluster: string;
+  readonly atMs: number;
+}
+
+/** Null for a file that is no scheduled backup. */
+export function parseBackupName(name: string): BackupName | null {
+  const [, member = "", cluster = "", time = ""] = /^(.+)-([^-]+)-(\d{8}T\d{6}Z)\.backup$/.exec(name) ?? [];
+  const atMs = Date.parse(time.replace(/(\d{4})(\d\d)(\d\dT\d\d)(\d\d)/, "$1-$2-$3:$4:"));
+  return Number.isNaN(atMs) ? null : { name, member, cluster, atMs };
+}
+
 export class ScheduledBackups {
   readonly #schedule: Schedule;
   readonly #member: Source;
@@ -109,11 +124,8 @@ export class ScheduledBackups {
 
   /** Null for a file that is not one of its backups, complete or left by a crash. */
   #timeOf(name: string): number | null {
-    const pattern = /^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\dZ)\.backup(?:\.unfinished)?$/;
-    const rest = name.slice(this.#prefix.length);
-    if (!name.startsWith(this.#prefix) || !pattern.test(rest)) return null;
-    const atMs = Date.parse(rest.replace(pattern, "$1-$2-$3:$4:$5"));
-    return Number.isNaN(atMs) ? null : atMs;
+    const parsed = parseBackupName(name.replace(/\.unfinished$/, ""));
+    return parsed !== null && `${parsed.member}-${parsed.cluster}-` === this.#prefix ? parsed.atMs : null;
   }
 
   /** Opens the snapshot only once the file exists, so that a failure leaves nothing open. */

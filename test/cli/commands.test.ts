@@ -527,7 +527,8 @@ test.each([
   [["register", "web", "a1", ...address, "--meta", "colour"], /--meta.* must be KEY=VALUE/],
   [["override", "web", "a1"], /give --status, --weight or --tag, or --clear/],
   [["override", "web", "a1", "--weight", "0"], /--reason is missing/],
-  [["recover", "some-folder", "--i-accept-data-loss"], /needs --data and --id/],
+  [["recover", "some-folder", "--i-accept-data-loss"], /with --config, or give --data/],
+  [["restore", "file", "--data", ""], /must not be empty/],
   [["restore", "file", "--data", "d", "--id", "n1", "--peer-url", "n1:7501"], /must be http:\/\/HOST:PORT/],
 ])("%j is wrong usage", async (args, words) => {
   const { status, noted } = await rollcall(...args);

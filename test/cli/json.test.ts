@@ -36,6 +36,7 @@ const newCluster = z.strictObject({
 const survivor = z.strictObject({
   member: z.string(),
   folder: z.string(),
+  time: z.iso.datetime(),
   lastIndex: z.int(),
   lastTerm: z.int(),
   appliedIndex: z.int(),
@@ -165,7 +166,16 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
       }),
     ],
   ],
-  restore: [[[at("backup"), "--data", at("restored"), "--id", "m1"], newCluster]],
+  restore: [
+    [
+      [at("backup"), "--data", at("restored"), "--id", "m1"],
+      newCluster.extend({ survivors: z.array(survivor) }),
+    ],
+    [
+      [at("backup"), "--data", at("restored")],
+      newCluster.omit({ clusterId: true }).extend({ keptIn: z.string(), survivors: z.array(survivor) }),
+    ],
+  ],
   recover: [
     [
       [at("n1"), "--i-accept-data-loss", "--data", at("recovered"), "--id", "m1"],

@@ -80,14 +80,8 @@ test("a backup of a running cluster can be restored as a new cluster, and a dama
   expect(restored.status, restored.said).toBe(0);
   expect(restored.said).toContain("Consul services whose checks are HTTP, TCP or gRPC");
   expect((await command("restore", file, ...to)).said).toContain("is not empty");
-  expect(restored.said).toContain("rollcall serve --id m1");
-  const inContainer = execFileSync(
-    fileURLToPath(new URL("../../scripts/rollcall", import.meta.url)),
-    ["restore", file, "--data", `${data}-container`, "--id", "m1"],
-    { encoding: "utf8", env: { ...process.env, ROLLCALL_DATA: `${data}-container` } },
-  );
-  expect(inContainer).toContain("Its first member is m1");
-  expect(inContainer).not.toMatch(/rollcall serve|--join/);
+  expect(restored.said).toContain("Start m1 with its usual options");
+  expect(restored.said).toMatch(/the state of \S+Z \(\S+ ago\)/);
 
   const member = await serve(cluster, "m1");
   expect(await idsAt(cluster, member)).toEqual(["a1", "a2", "a3"]);

@@ -66,7 +66,11 @@ test("an operator who follows the guide keeps an instance through restarts, a lo
   );
   const loseDisk = "sudo systemctl stop rollcall; rm -r /var/lib/rollcall/data/*";
   for (const id of ["n2", "n3"]) await site.run(loseDisk, id);
-  await site.follow([...blocksOf("recovery.md"), ...restore.slice(-3)]);
+  await site.follow(blocksOf("recovery.md", "## Recover after"));
+  await expectHealthy("cart\nlater\n");
+
+  for (const id of ["n2", "n3"]) await site.run("sudo systemctl stop rollcall", id);
+  await site.follow(blocksOf("recovery.md", "## Go on without"));
   await expectHealthy("cart\nlater\n");
 
   await site.follow([...blocksOf("upgrades.md"), ...blocksOf("rotation.md")]);

@@ -112,16 +112,50 @@ test(
   { timeout: 10 * minutes },
   async () => {
     const records = recordsOf(300);
-    const file = join(root, "records");
-    fs.writeFileSync(
-      file,
-      JSON.stringify(records.map(([key, value]) => [key, Buffer.from(value).toString("base64")])),
-    );
+    const file = fileWith(records);
     const { points, faults } = await crashEverywhere("found", file, (crash) => foundingFault(crash, records));
     expect(faults).toEqual([]);
     expect(points).toBeGreaterThan(20);
   },
 );
+
+test(
+  "a power failure during a restore into a member's folder loses neither the old data nor a finished restore",
+  { timeout: 10 * minutes },
+  async () => {
+    const { points, faults } = await crashEverywhere("replace", fileWith(recordsOf(300)), replacementFault);
+    expect(faults).toEqual([]);
+    expect(points).toBeGreaterThan(40);
+  },
+);
+
+function fileWith(records: readonly StateRecord[]): string {
+  const file = join(root, "records");
+  fs.writeFileSync(
+    file,
+    JSON.stringify(records.map(([key, value]) => [key, Buffer.from(value).toString("base64")])),
+  );
+  return file;
+}
+
+/** The next start finds the old data in its place, or the restored state with the old data beside it. */
+async function replacementFault({ acknowledged, box }: Crash): Promise<string | null> {
+  if (acknowledged.length === 0) return null;
+  const dir = join(box, "data");
+  const storage = await openMemberStorage({ dir, memberId: "m1" }).catch((error: Error) => {
+    if (!error.message.includes("has not finished")) throw error;
+    return null;
+  });
+  if (storage?.identity.clusterId === null) await storage.create("next", membership);
+  await storage?.close();
+  const kept = fs.readdirSync(dir).find((name) => name.startsWith("before-restore."));
+  const old = await readSurvivor(join(dir, kept ?? ""));
+  if (old.state?.instances !== 300 || old.damage.length > 0) return `the old data is ${JSON.stringify(old)}`;
+  if (kept === undefined) return acknowledged.includes("replaced") ? "the restore is gone" : null;
+  const { state, damage } = await readSurvivor(dir);
+  const isRestored = state?.instances === 0 && state.revision === 2 ** 40 && damage.length === 0;
+  return isRestored ? null : `the new data is ${JSON.stringify({ state, damage })}`;
+}
 
 test(
   "after a power failure during a backup there is a complete file, or none",

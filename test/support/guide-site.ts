@@ -164,7 +164,14 @@ export class GuideSite {
     const real = (program: string): string =>
       execFileSync("sh", ["-c", `command -v ${program}`], { encoding: "utf8" }).trim();
     const commands = {
-      rollcall: withAddresses(`${root}scripts/rollcall`),
+      rollcall: `for argument; do
+          shift
+          if [[ $argument == */rollcall.json ]]; then
+            sed "s/0\\.0\\.0\\.0/$MACHINE.example.com/g;${here};s,\\"/\\(etc\\|var\\),\\"${this.#folder}/$MACHINE/\\1,g" "$argument" >"$argument.here"
+            argument=$argument.here
+          fi
+          set -- "$@" "$argument"
+        done${withAddresses(`${root}scripts/rollcall`)}`,
       curl: withAddresses(real("curl")),
       sudo: 'exec "$@"',
       ssh: 'MACHINE=${1%%.*} exec "${@:2}"',
@@ -173,7 +180,6 @@ export class GuideSite {
         ${real("curl")} -fsS http://127.0.0.1:${systemdPort}/$MACHINE/$1`,
       install: `all="$*"; exec ${real("install")} \${all/-o rollcall/}`,
       useradd: "",
-      chown: 'test -e "${*: -1}"',
     };
     mkdirSync(join(this.#folder, "bin"));
     for (const [name, script] of Object.entries(commands))

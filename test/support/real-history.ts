@@ -12,7 +12,7 @@ import type { SnapshotMeta } from "../../src/cluster/raft/types.ts";
 import { must } from "../../src/cluster/raft/assert.ts";
 import type { LogWrite, StorageDone } from "../../src/cluster/replica/ports.ts";
 import type { StateRecord } from "../../src/state/common/record-format.ts";
-import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts";
+import { createCluster, restoreAlone } from "../../src/cluster/storage/disaster/new-cluster.ts";
 import { saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
 import { openMemberStorage, type OpenedStorage } from "../../src/cluster/storage/open-member.ts";
 import { baseAt, entriesFrom, membership } from "../cluster/storage/machine.ts";
@@ -101,6 +101,14 @@ async function found(dir: string, recordsFile: string): Promise<void> {
   fs.writeSync(1, "founded\n");
 }
 
+/** Replaces a member's data by an empty state, in its folder. */
+async function replace(dir: string, recordsFile: string): Promise<void> {
+  await found(dir, recordsFile);
+  const member = { id: "m1", peerUrl: "http://peer", clientUrl: "http://client" };
+  await restoreAlone({ restoration, dir, member, records: [] });
+  fs.writeSync(1, "replaced\n");
+}
+
 async function save(file: string, bytesFile: string): Promise<void> {
   await saveBackup(partsOf(fs.readFileSync(bytesFile)), file);
   fs.writeSync(1, "saved\n");
@@ -111,7 +119,7 @@ export async function* partsOf(bytes: Buffer): AsyncGenerator<Uint8Array> {
   for (let from = 0; from < bytes.length; from += 16_384) yield bytes.subarray(from, from + 16_384);
 }
 
-const lives = { member: live, found, backup: save };
+const lives = { member: live, found, replace, backup: save };
 
 const [, started = "", kind, dir = "", given = ""] = process.argv;
 if (import.meta.url === pathToFileURL(started).href) await lives[kind as keyof typeof lives](dir, given);

@@ -23,3 +23,9 @@ export function backupChecks(
       : `the last backup of ${id} failed: ${failure}`;
   return [{ name: "backup", ok: true, detail, code: "backup_overdue", member: id }];
 }
+
+/** For a cluster that began empty, although its folder for backups has those of an earlier one. */
+export function earlierBackupsCheck(id: string, newest: string): ReadinessCheck {
+  const detail = `this cluster began empty, but ${id} has backups of an earlier one. The newest is ${newest}`;
+  return { name: "earlier_backups", ok: true, detail, code: "earlier_backups", member: id };
+}

@@ -12,6 +12,7 @@ import { heldCheck, onHolds } from "./holds.ts";
 import { onPeerTls } from "./peer-tls.ts";
 import { fasterDisk, moreCpu, onSpeed } from "./speed.ts";
 import { adviceOnDifference } from "./states.ts";
+import { adviceOnTwoClusters, isAt, isSuccessor, onOtherCluster, rivalCheck } from "./two-clusters.ts";
 import { verdict, needsAttention, type Code, type Verdict } from "./verdict.ts";
 import {
   isToleranceUnknown,
@@ -224,8 +225,8 @@ function checkNetwork(voters: readonly ClusterMember[]): string {
 function onMember(member: ClusterMember, views: readonly View[], cluster: Cluster): readonly Verdict[] {
   const view = viewOf(member, views, cluster);
   if (view === undefined) return [];
-  const other = otherClusterOf(member, view, cluster);
-  if (other !== null) return [twoClusters(member, other, cluster)];
+  const other = onOtherCluster(member, view.cluster, cluster);
+  if (other !== null) return [other];
   const measured = [...onProgress(member, cluster), ...onSpeed(member)];
   if (view.cluster === null) {
     const silence = onSilence(member, view, cluster, isFromOutside(views, cluster));
@@ -265,38 +266,6 @@ function knownCause(id: string, cluster: Cluster): string | undefined {
     ({ member, peer, cause }) => (member === id || peer === id) && cause !== "connection",
   );
   return onConnections(found, [])[0]?.advice;
-}
-
-/** Names the other cluster to which the process at this member's address belongs; null if it belongs to this one. */
-function otherClusterOf({ id }: ClusterMember, { cluster: own }: View, cluster: Cluster): string | null {
-  if (own?.member === id && own.clusterId !== cluster.clusterId) return `the cluster ${own.clusterId}`;
-  const isForeign = weaknessesOf(cluster).some(({ peer, cause }) => peer === id && cause === "cluster");
-  return isForeign ? "another cluster" : null;
-}
-
-function twoClusters({ id, clientUrl }: ClusterMember, other: string, cluster: Cluster): Verdict {
-  const here = cluster.members.find((one) => one.id === cluster.member)?.clientUrl;
-  return verdict("two_clusters", {
-    member: id,
-    state: "other cluster",
-    problem: `There are two clusters: ${id} is a member of the cluster ${cluster.clusterId}, but the process at ${clientUrl} serves ${other}. Neither gets the writes of the other.`,
-    advice: `Compare them with ${rollcall} services --server ${here}, and with --server ${clientUrl}. ${keepOneCluster(id)} --server ${here}`,
-  });
-}
-
-function keepOneCluster(id: string): string {
-  return `The older one usually has your data. To give up the cluster of ${id}, stop ${id}, move its data folder aside, list all members in its --members, and start it. Then: ${rollcall} members replace ${id}`;
-}
-
-/** What a member of one cluster says when the members of another one call it as theirs. */
-export function foreignCallChecks(
-  id: string,
-  calls: readonly { readonly from: string; readonly incarnation: string | null }[],
-): readonly ReadinessCheck[] {
-  const callers = new Set(calls.filter(({ incarnation }) => incarnation !== null).map(({ from }) => from));
-  if (callers.size === 0) return [];
-  const detail = `there are two clusters: ${id} is also called as a member of another cluster, by ${inList([...callers].toSorted())}`;
-  return [{ name: "cluster", ok: true, detail, code: "two_clusters", member: id }];
 }
 
 /** The problem of a member that did not describe the cluster. */
@@ -391,7 +360,7 @@ export function onCheck(id: string, check: ReadinessCheck, platform?: Cluster["p
     code === "state_differs"
       ? adviceOnDifference(ok ? member : id)
       : code === "two_clusters"
-        ? `If the callers are left over from before a restore, stop them. Otherwise ask them: ${rollcall} doctor --server URL. ${keepOneCluster(id)} --server URL`
+        ? adviceOnTwoClusters(id, check)
         : isSandboxed
           ? allowFolder
           : (adviceOn[code] ?? `The log of ${member ?? id} says more.`);
@@ -434,6 +403,9 @@ const adviceOn: Partial<Record<Code, string>> = {
   watches_low: `Look for a program that opens watches and never closes them: ${rollcall} clients. Or raise --watches-max.`,
   backup_overdue:
     "Check that its --backup-dir is writable and has free space. A member without a leader writes no backups. It retries by itself.",
+  earlier_backups: `If the data folders were lost, restore that file: ${rollcall} restore --help. If the empty start was intended, create an empty file beside it, with .dismissed added to its name.`,
+  member_replaced:
+    "Stop it, move its data folder aside, and start it. Its log then says how to add it to this cluster.",
   start_fails:
     "Correct the file before any member restarts. The member looks again within 10 s, or at SIGHUP.",
   would_found_cluster: `List all members in its --members, with their peer URLs: ${rollcall} members -o wide. In a config file, that needs no restart.`,
@@ -467,18 +439,17 @@ function onProgress({ id, role, appliedIndex }: ClusterMember, cluster: Cluster)
   ];
 }
 
-/** Those that have nothing to do with this one. */
-function otherClusters(views: readonly View[], { clusterId, members }: Cluster): readonly Verdict[] {
-  return views.flatMap(({ url, cluster }) =>
-    cluster === null || cluster.clusterId === clusterId || members.some((one) => isAt(one, cluster))
-      ? []
-      : [
-          verdict("other_cluster", {
-            problem: `${url} belongs to another cluster (${cluster.clusterId}).`,
-            advice: "Name members of one cluster only: --server URL",
-          }),
-        ],
-  );
+/** Those at other addresses than this one's members. */
+function otherClusters(views: readonly View[], own: Cluster): readonly Verdict[] {
+  return views.flatMap(({ url, cluster }) => {
+    if (cluster === null || cluster.clusterId === own.clusterId) return [];
+    if (own.members.some((one) => isAt(one, cluster))) return [];
+    if (isSuccessor(own, cluster)) return onCheck(own.member, rivalCheck(own.member, cluster.member));
+    return verdict("other_cluster", {
+      problem: `${url} belongs to another cluster (${cluster.clusterId}).`,
+      advice: "Name members of one cluster only: --server URL",
+    });
+  });
 }
 
 function differentClocks(views: readonly View[]): readonly Verdict[] {
@@ -510,11 +481,6 @@ function differentVersions({ members }: Cluster): readonly Verdict[] {
       advice: "Finish the upgrade: new features wait until every member has the new version.",
     }),
   ];
-}
-
-/** Whether this response comes from the address of the member. */
-function isAt({ id, peerUrl }: ClusterMember, { member, members }: Cluster): boolean {
-  return member === id && members.some((one) => one.id === id && one.peerUrl === peerUrl);
 }
 
 /** The response of this member, found by its name or else by its address. Another cluster may use the same names. */

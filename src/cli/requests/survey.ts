@@ -5,6 +5,7 @@
 
 import type { Cluster } from "../../api/types.ts";
 import { problemsOf, type Survey, type View } from "../../api/diagnosis/cluster.ts";
+import { isSuccessor } from "../../api/diagnosis/two-clusters.ts";
 import { strangerIn } from "../../client/errors.ts";
 import { TransportError, type MemberResponse } from "../../client/cluster/transport.ts";
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";
@@ -68,10 +69,12 @@ function clockIn({ headers: { date = "" } }: MemberResponse, nowMs: number): num
 
 /**
  * The response that knows a leader, with the newest term, and best from that leader itself. Of two clusters, it is that of
- * the larger one. During an upgrade, a follower of the new release knows more than a leader of the old one.
+ * the successor, or else of the larger one. During an upgrade, a follower of the new release knows more
+ * than a leader of the old one.
  */
 function bestPicture(views: readonly View[]): Cluster | null {
-  const pictures = views.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]));
+  const all = views.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]));
+  const pictures = all.filter((one) => !all.some((other) => isSuccessor(other, one)));
   const rank = ({ clusterId, leader, member, term, weaknesses }: Cluster): readonly number[] => [
     pictures.filter((one) => one.clusterId === clusterId).length,
     leader === null ? 0 : 1,

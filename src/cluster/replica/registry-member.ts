@@ -73,6 +73,8 @@ export type MembershipRequest =
  */
 export interface ClusterPicture {
   readonly clusterId: string;
+  /** The cluster whose state this one began with, if any. */
+  readonly restoredFrom?: string | undefined;
   readonly member: NodeId;
   readonly raft: RaftStatus;
   /** Addresses by member id. */

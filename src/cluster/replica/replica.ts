@@ -20,6 +20,7 @@ import type { BootState, EntryId, LogBase, Membership, NodeId, Term } from "../r
 import type { Command, CommandResult } from "../../state/machine/commands.ts";
 import { hasPriority } from "../../state/machine/command-facts.ts";
 import type { Machine } from "../../state/machine/machine.ts";
+import { originOf } from "../../state/machine/origin.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { Admin } from "./members/admin.ts";
 import {
@@ -525,6 +526,7 @@ export class Replica implements RegistryMember, PeerHandler {
     const { voters, members } = raft.membership;
     return {
       clusterId,
+      restoredFrom: originOf(this.registry)?.clusterId,
       member,
       raft,
       members,

@@ -13,16 +13,23 @@ import { type FolderLock, lockFolder } from "./disk/folder-lock.ts";
 import { FolderPresence } from "./disk/folder-presence.ts";
 import { NodeDisk } from "./disk/node-disk.ts";
 import type { Identity } from "./identity.ts";
-import { openStorage, type Storage, type StorageReport } from "./open-storage.ts";
+import { openStorage, type Storage, type StorageEnvironment, type StorageReport } from "./open-storage.ts";
 import { StorageRefusal } from "./refusal.ts";
+import {
+  claimSeed,
+  finishSeed,
+  hasSeed,
+  hasSeedToFinish,
+  seedIn,
+  settleSeed,
+  unfinishedRestore,
+  type StoredSeed,
+} from "./seed.ts";
 import { LevelStores } from "./snapshot/level-stores.ts";
 import { promiseOf } from "./steps.ts";
 import { defaultWalLimits, type WalLimits } from "./wal/write-ahead-log.ts";
 import { watermarkPath } from "./watermark.ts";
 import { keptStateIn, setWrongStateAside, type KeptState } from "./wrong-state.ts";
-
-/** A restore onto a volume writes into this subfolder, and removes it last. */
-export const unfinishedRestore = "restore.unfinished";
 
 export interface OpenMemberOptions {
   /** The data folder; it is created if it is missing. */
@@ -39,25 +46,27 @@ export interface OpenMemberOptions {
 export async function openMemberStorage(options: OpenMemberOptions): Promise<OpenedStorage> {
   const { dir, memberId, disk, clock, scheduler, limits } = options;
   const startedMs = performance.now();
-  if (existsSync(join(dir, unfinishedRestore)))
-    throw new StorageRefusal(`a restore into ${dir} has not finished: empty the folder, and restore again`);
+  const unfinished = join(dir, unfinishedRestore);
+  if (existsSync(unfinished) && !hasSeedToFinish(dir))
+    throw new StorageRefusal(
+      `a restore into ${dir} has not finished: restore again, or delete ${unfinished} to give it up`,
+    );
   await makeDurablePath(dir);
   const lock = await lockFolder(dir);
   try {
+    await finishSeed(dir);
     await setWrongStateAside(dir);
-    const storage = await promiseOf(
-      openStorage({
-        disk: disk ?? new NodeDisk(dir),
-        stores: new LevelStores(dir),
-        clock: clock ?? nodeClock,
-        scheduler: scheduler ?? nodeScheduler,
-        limits: { ...defaultWalLimits, ...limits },
-        memberId,
-        newIncarnation: randomBytes(8).toString("hex"),
-      }),
-    );
-    const kept = storage.identity.clusterId === null ? keptStateIn(dir) : null;
-    return new OpenedStorage(dir, storage, lock, performance.now() - startedMs, kept);
+    const environment = {
+      disk: disk ?? new NodeDisk(dir),
+      stores: new LevelStores(dir),
+      clock: clock ?? nodeClock,
+      scheduler: scheduler ?? nodeScheduler,
+      limits: { ...defaultWalLimits, ...limits },
+      memberId,
+      newIncarnation: randomBytes(8).toString("hex"),
+    };
+    const storage = await withSettledSeed(dir, environment, await promiseOf(openStorage(environment)));
+    return new OpenedStorage(dir, environment, storage, lock, performance.now() - startedMs);
   } catch (error) {
     await lock.release();
     if (!(error instanceof DiskError)) throw error;
@@ -65,18 +74,42 @@ export async function openMemberStorage(options: OpenMemberOptions): Promise<Ope
   }
 }
 
+/** A member that belongs to a cluster keeps no seed. The seed may become its snapshot, so the folder is opened again. */
+async function withSettledSeed(
+  dir: string,
+  environment: StorageEnvironment,
+  storage: Storage,
+): Promise<Storage> {
+  const { clusterId } = storage.identity;
+  if (clusterId === null || !hasSeed(dir)) return storage;
+  await promiseOf(storage.close());
+  await settleSeed(dir, clusterId);
+  return promiseOf(openStorage(environment));
+}
+
 /** An open data folder. */
 export class OpenedStorage {
   readonly report: StorageReport & { readonly tookMs: number };
   /** Set if the member begins empty because its state was wrong. It has to be replaced. */
   readonly kept: KeptState | null;
+  /** The restored state that the member had at its start. */
+  readonly seed: StoredSeed | null;
   readonly #dir: string;
-  readonly #storage: Storage;
+  readonly #environment: StorageEnvironment;
+  #storage: Storage;
   readonly #lock: FolderLock;
 
-  constructor(dir: string, storage: Storage, lock: FolderLock, tookMs: number, kept: KeptState | null) {
+  constructor(
+    dir: string,
+    environment: StorageEnvironment,
+    storage: Storage,
+    lock: FolderLock,
+    tookMs: number,
+  ) {
     this.#dir = dir;
-    this.kept = kept;
+    this.#environment = environment;
+    this.kept = storage.identity.clusterId === null ? keptStateIn(dir) : null;
+    this.seed = seedIn(dir);
     this.#storage = storage;
     this.#lock = lock;
     this.report = { ...storage.report, tookMs };
@@ -100,8 +133,8 @@ export class OpenedStorage {
   }
 
   /** For the first start (`replica/bootstrap/`). */
-  read(): Pick<Identity, "incarnation" | "clusterId" | "promisedClusterId"> {
-    return this.#storage.identity;
+  read(): Pick<Identity, "incarnation" | "clusterId" | "promisedClusterId"> & Pick<OpenedStorage, "seed"> {
+    return { ...this.#storage.identity, seed: this.seed };
   }
 
   /** Resolves once the promise survives a power loss. */
@@ -110,11 +143,19 @@ export class OpenedStorage {
   }
 
   /**
-   * Resolves once this member belongs to the cluster for good. `first` describes a cluster that it creates, and is null
+   * Resolves once this member belongs to the cluster for good. `first` is the first entry of a new cluster, and is null
    * when it is added to one.
    */
-  join(clusterId: string, first: Membership | null): Promise<void> {
-    return promiseOf(this.#storage.join(clusterId, first));
+  async join(clusterId: string, first: Membership | null): Promise<void> {
+    await promiseOf(this.#storage.join(clusterId, first));
+    this.#storage = await withSettledSeed(this.#dir, this.#environment, this.#storage);
+  }
+
+  /** Like `join`, for the founder. The cluster begins with its seed, if it has one. */
+  async create(clusterId: string, first: Membership): Promise<void> {
+    if (this.seed === null) return this.join(clusterId, first);
+    await claimSeed(this.#dir, { ...this.identity, clusterId }, first);
+    await this.join(clusterId, null);
   }
 
   /** Only once the member belongs to a cluster. */

@@ -29,6 +29,7 @@ import {
   readIdentity,
   readPromiseResponse,
   readPromiseQuestion,
+  withRestore,
 } from "./wire/bootstrap-wire.ts";
 
 // ------------------------------------------------------------------ asking
@@ -52,7 +53,7 @@ export class HttpBootstrapClient implements BootstrapClient {
   }
 
   identity(peer: BootstrapPeer): Promise<BootstrapOutcome<BootstrapIdentity>> {
-    return this.#ask(peer, { path: identityPath, body: null, read: readIdentity });
+    return this.#ask(peer, { path: `${identityPath}?${withRestore}`, body: null, read: readIdentity });
   }
 
   promise(peer: BootstrapPeer, question: PromiseQuestion): Promise<BootstrapOutcome<PromiseResponse>> {
@@ -128,7 +129,7 @@ export function bootstrapRoutes(options: BootstrapRoutesOptions): readonly PeerR
   const sendIdentity = (exchange: PeerExchange): void => {
     const current = handler();
     if (current === null) exchange.refuse(notReady);
-    else exchange.end(encodeIdentity(current.identity()));
+    else exchange.end(encodeIdentity(current.identity(), exchange.query.has(withRestore)));
   };
 
   const promise = async (exchange: PeerExchange, body: Buffer): Promise<void> => {

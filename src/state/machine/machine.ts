@@ -49,7 +49,7 @@ import type { AdministrationView } from "../administration/view.ts";
 import { endSessions } from "../keyspace/ended-sessions.ts";
 import { isUnheardSince, lastRestoreKey, readLastRestore, type LastRestore } from "./last-restore.ts";
 
-const revisionLeap = 2 ** 40;
+export const revisionLeap = 2 ** 40;
 
 export class Machine implements MachineView {
   readonly administration: AdministrationView;

@@ -199,3 +199,48 @@ test("a founder joins the cluster that calls it by its present incarnation", () 
   }));
   expect(nextStep(round({}, [], { calls }))).toEqual({ kind: "join", clusterId: "old", first: null });
 });
+
+const backup = { clusterId: "old", last: { term: 2, index: 50 }, isSurvivor: false };
+const survivor = { ...backup, isSurvivor: true };
+const later = { ...survivor, last: { term: 3, index: 40 } };
+
+test.each([
+  ["only n3 has a seed", [null, null, backup], "waiting for n3 to create"],
+  ["n2 and n3 have the same backup", [null, backup, backup], "waiting for n2 to create"],
+  ["n3 has survived with a later term", [survivor, null, later], "waiting for n3 to create"],
+  ["a chosen backup is older than another seed", [backup, null, later], "different states"],
+  ["the seeds are of two clusters", [survivor, null, { ...later, clusterId: "other" }], "different states"],
+] as const)("the first member creates no cluster if %s", (_, [first, ...others], why) => {
+  const step = nextStep(
+    round(
+      { seed: first },
+      others.map((seed) => ({ seed })),
+    ),
+  );
+  expect(step).toMatchObject({ kind: "wait", why: expect.stringContaining(why) as unknown });
+});
+
+test("a restore waits for members of an earlier release, which would never vote for its founder", () => {
+  expect(nextStep(round({ seed: backup }, [{ seed: null }, { seed: backup }])).kind).toBe("ask");
+  expect(nextStep(round({ seed: backup }, [{ seed: null }, {}]))).toMatchObject({
+    why: expect.stringContaining("n3 runs a release") as unknown,
+  });
+});
+
+test("a member with a seed promises only to a founder that has it, wherever that is in the list", () => {
+  const own = identity("n2", { seed: backup });
+  const asked = { clusterId: "c", founder: { id: "n1", incarnation: "n1-a" }, replaces: null, members: list };
+  expect(refusal(own, list, asked)).toContain("has a restored state that n1 lacks");
+  expect(refusal(own, list, { ...asked, seed: later })).not.toBeNull();
+  expect(
+    refusal(own, list, { ...asked, founder: { id: "n3", incarnation: "n3-a" }, seed: backup }),
+  ).toBeNull();
+});
+
+test("a member joins a restored cluster as a learner, so that it cannot be elected without the state", () => {
+  const founder = { clusterId: "c", membership: membershipOf("n1-a", "n2-a", "n3-a"), membershipIndex: 2 };
+  expect(nextStep(round({ promisedClusterId: "c" }, [{}, founder]))).toMatchObject({
+    kind: "join",
+    first: { voters: ["n3"], learners: ["n1", "n2"] },
+  });
+});

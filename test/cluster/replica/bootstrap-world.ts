@@ -9,6 +9,7 @@ import type {
   BootstrapClient,
   BootstrapOutcome,
   BootstrapPeer,
+  Seed,
 } from "../../../src/cluster/replica/bootstrap/bootstrap-port.ts";
 import {
   Bootstrap,
@@ -21,6 +22,7 @@ export interface Disk {
   clusterId: string | null;
   promisedClusterId: string | null;
   founding: Membership | null;
+  seed: Seed | null;
 }
 
 interface Process {
@@ -43,6 +45,8 @@ export class BootstrapWorld {
   readonly disks = new Map<string, Disk>();
   /** Everybody who ever belonged to a cluster, wiped disks included. */
   readonly founded: { readonly member: string; readonly disk: Disk }[] = [];
+  /** The members that have created a cluster. */
+  readonly founders: string[] = [];
   #processes = new Map<string, Process>();
   #events: Event[] = [];
   #held: Event[] = [];
@@ -70,7 +74,7 @@ export class BootstrapWorld {
   wipe(id: string): void {
     this.#drawn += 1;
     const incarnation = `${id}-${this.#drawn}`;
-    this.disks.set(id, { incarnation, clusterId: null, promisedClusterId: null, founding: null });
+    this.disks.set(id, { incarnation, clusterId: null, promisedClusterId: null, founding: null, seed: null });
   }
 
   start(id: string, list: readonly BootstrapPeer[] = this.list): void {
@@ -192,16 +196,21 @@ export class BootstrapWorld {
         };
         this.#add({ owner: process(), kind: "disk", run });
       });
+    const join = (clusterId: string, founding: Membership | null): void => {
+      Object.assign(disk, { clusterId, founding, promisedClusterId: null, seed: null });
+      this.founded.push({ member: id, disk });
+    };
     return {
       read: () => disk,
       savePromise: (clusterId) =>
         write(() => {
           disk.promisedClusterId = clusterId;
         }),
-      join: (clusterId, founding) =>
+      join: (clusterId, founding) => write(() => join(clusterId, founding)),
+      create: (clusterId, founding) =>
         write(() => {
-          Object.assign(disk, { clusterId, founding, promisedClusterId: null });
-          this.founded.push({ member: id, disk });
+          join(clusterId, founding);
+          this.founders.push(id);
         }),
     };
   }

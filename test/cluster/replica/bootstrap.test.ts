@@ -87,16 +87,20 @@ const seeds = chosen === undefined ? Array.from({ length: 500 }, (_, index) => i
 
 interface Chaos {
   readonly wipes: boolean;
+  /** The members that begin with a seed, the most recent last. */
+  readonly survivors?: readonly string[];
 }
 
 /**
  * Events in any order, some of them lost, very late or twice; crashes; and with `wipes`, disks that are
  * emptied, the founder's most of all.
  */
-async function chaos(seed: number, { wipes }: Chaos): Promise<BootstrapWorld> {
+async function chaos(seed: number, { wipes, survivors = [] }: Chaos): Promise<BootstrapWorld> {
   const random = seededRandom(seed);
   const below = (bound: number): number => Math.floor(random() * bound);
   const world = new BootstrapWorld(trio);
+  for (const [index, id] of survivors.entries())
+    world.disks.get(id)!.seed = { clusterId: "old", last: { term: 1, index }, isSurvivor: true };
   startAll(world, trio);
   for (let steps = 0; steps < 250; steps += 1) {
     const at = below(Math.max(1, world.pending));
@@ -130,6 +134,15 @@ test("lost, repeated and late messages and crashes in any order end in one clust
     members += world.founded.length;
   }
   expect(members).toBe(seeds.length * trio.length);
+});
+
+test("through lost messages and crashes, only the member with the most recent seed creates a cluster (long)", async () => {
+  for (const seed of seeds.slice(0, 150)) {
+    const survivors = [["n3"], ["n1", "n2"], ["n3", "n2", "n1"]][seed % 3]!;
+    const world = await chaos(seed, { wipes: false, survivors });
+    await runUntilFounded(world, trio);
+    expect(world.founders, `seed=${seed}`).toEqual(survivors.slice(-1));
+  }
 });
 
 test("there are never two clusters, even if disks are wiped in the middle (long)", async () => {

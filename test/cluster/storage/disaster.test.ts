@@ -12,7 +12,7 @@ import { backupBytes, backupFormat } from "../../../src/cluster/replica/snapshot
 import type { SnapshotSource, StorageDone } from "../../../src/cluster/replica/ports.ts";
 import { readBackup } from "../../../src/cluster/storage/disaster/backup-file.ts";
 import { inspectBackup } from "../../../src/cluster/storage/disaster/inspect.ts";
-import { createCluster } from "../../../src/cluster/storage/disaster/new-cluster.ts";
+import { createCluster, restoreSeed } from "../../../src/cluster/storage/disaster/new-cluster.ts";
 import { openMemberStorage, type OpenedStorage } from "../../../src/cluster/storage/open-member.ts";
 import { StorageRefusal } from "../../../src/cluster/storage/refusal.ts";
 import { mostKnowing, readSurvivor } from "../../../src/cluster/storage/disaster/survivors.ts";
@@ -88,8 +88,8 @@ async function backUp(storage: OpenedStorage, path: string): Promise<void> {
 async function registryIn(dir: string): Promise<Machine> {
   const storage = await openMemberStorage({ dir, memberId: "m1" });
   const { snapshot, boot } = must(storage.recovered, "a member");
-  expect(boot).toMatchObject({ recovering: false, entries: [], appliedIndex: 1 });
-  expect(boot.base).toMatchObject({ last: { term: 1, index: 1 }, membership: { voters: ["m1"] } });
+  expect(boot).toMatchObject({ recovering: false, entries: [], appliedIndex: 2 });
+  expect(boot.base).toMatchObject({ last: { term: 1, index: 2 }, membership: { voters: ["m1"] } });
   expect(boot.base.clusterTime).toBe(snapshot.base.clusterTime);
   await storage.close();
   return Machine.load(snapshot.records);
@@ -154,6 +154,34 @@ test("a restore takes a new volume with lost+found, and no member starts on an i
   await createCluster({ restoration, dir, member, records });
   expect((await registryIn(dir)).instanceCount).toBe(3);
   expect(fs.readdirSync(dir)).toContain("lost+found");
+});
+
+test("after a restore that failed, a member starts with its old data, and not at all without any", async () => {
+  await (await aMember("n1", { count: 3, snapshotAt: 4 })).close();
+  const records = must((await readSurvivor(join(root, "n1"))).records(), "a state");
+  const onWritten = (): never => {
+    throw new Error("no space");
+  };
+  for (const name of ["n1", "new"])
+    await expect(restoreSeed({ restoration, dir: join(root, name), records, onWritten })).rejects.toThrow(
+      "no space",
+    );
+  const storage = await openMemberStorage({ dir: join(root, "n1"), memberId: "n1" });
+  await storage.close();
+  expect(storage.identity.clusterId).toBe("c1");
+  await expect(openMemberStorage({ dir: join(root, "new"), memberId: "n1" })).rejects.toThrow(
+    "restore again",
+  );
+});
+
+test("a seed that has lost its records creates no cluster", async () => {
+  const dir = join(root, "seeded");
+  await restoreSeed({ restoration, dir, records: [] });
+  for (const file of fs.globSync(`${dir}/seed/*/*.log`)) fs.rmSync(file);
+  const storage = await openMemberStorage({ dir, memberId: "n1" });
+  await expect(storage.create("c2", membership)).rejects.toThrow("restore again");
+  await storage.close();
+  expect(storage.identity.clusterId).toBeNull();
 });
 
 test("a damaged, shortened or edited backup is refused, wherever the damage is", async () => {

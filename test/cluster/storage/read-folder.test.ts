@@ -14,6 +14,7 @@ import { encodeCommands } from "../../../src/state/machine/command-codec.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { folderWith } from "../../agent/folder.ts";
 import { register } from "../../support/commands.ts";
+import { rollcall } from "../../cli/commands.ts";
 import { needsMounts } from "../../support/needs.ts";
 import { membership } from "./machine.ts";
 
@@ -97,4 +98,17 @@ test("root leaves no file of its own in a member's folder", async (context) => {
   await readSurvivor(dir);
   await inspectFolder({ dir });
   expect(namesIn(dir).filter((name) => fs.statSync(join(dir, name)).uid !== 1234)).toEqual([]);
+});
+
+test("what root restores belongs to the member, and root's other files do not", async (context) => {
+  needsMounts(context);
+  const dir = await aFolder();
+  for (const name of ["", ...namesIn(dir)]) fs.chownSync(join(dir, name), 1234, 1234);
+  fs.writeFileSync(join(dir, "notes"), "");
+  for (const flags of [
+    ["--data", join(dir, "a/b"), "--id", "m1"],
+    ["--data", dir],
+  ])
+    expect(await rollcall("recover", dir, "--i-accept-data-loss", ...flags)).toMatchObject({ status: 0 });
+  expect(namesIn(dir).filter((name) => fs.statSync(join(dir, name)).uid !== 1234)).toEqual(["notes"]);
 });

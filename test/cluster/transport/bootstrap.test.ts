@@ -31,6 +31,8 @@ const identity: BootstrapIdentity = {
   promisedClusterId: "77c1",
   membership: null,
   membershipIndex: 0,
+  seed: { clusterId: "5e0d", last: { term: 2, index: 9 }, isSurvivor: true },
+  standing: null,
 };
 
 const question: PromiseQuestion = {
@@ -63,7 +65,15 @@ async function startBlank(bootstrap: BootstrapHandler): Promise<{ n1: TestPeer; 
 
 test.each<BootstrapIdentity>([
   identity,
-  { ...identity, clusterId: "77c1", promisedClusterId: null, membership, membershipIndex: 1 },
+  {
+    ...identity,
+    clusterId: "77c1",
+    promisedClusterId: null,
+    membership,
+    membershipIndex: 1,
+    seed: null,
+    standing: { phase: "idle", lineage: "5e0d", restoredAgoMs: 2 ** 33, idleMs: 0.5 },
+  },
 ])("a member says who it is (cluster $clusterId)", async (who) => {
   const { n1, n2 } = await startBlank(answering(() => Promise.reject(new Error("not asked")), who));
   const peer = { id: "n2", peerUrl: n2.member.peerUrl };

@@ -6,7 +6,35 @@
  * A response can get lost, so every question can come again and must get the same response again.
  */
 
-import type { Index, Membership, NodeId } from "../../raft/types.ts";
+import type { EntryId, Index, Membership, NodeId } from "../../raft/types.ts";
+
+/**
+ * A restored cluster begins with a snapshot and a membership at this log index. In any other cluster, this entry is the
+ * first election.
+ */
+export const seededIndex = 2;
+
+/** A restored state that waits for the first start. It is named by its place in the log of the old cluster. */
+export interface Seed {
+  readonly clusterId: string;
+  readonly last: EntryId;
+  /** Whether a more recent seed may be used instead. True for what a member had, and false for a chosen backup. */
+  readonly isSurvivor: boolean;
+}
+
+export const phases = ["unused", "idle", "working", "replaced"] as const;
+
+/** What `succession-rules.ts` needs to know about a member of a cluster. */
+export interface Standing {
+  /** `unused`: restored as a cluster of one member, and not yet serving. `idle`: without a leader. */
+  readonly phase: (typeof phases)[number];
+  /** The first cluster that had this data, through any number of restores. */
+  readonly lineage: string;
+  /** Null if the cluster was not restored. */
+  readonly restoredAgoMs: number | null;
+  /** How long ago this member last had a leader. */
+  readonly idleMs: number;
+}
 
 /** The identity of a member, and its progress in joining a cluster. */
 export interface BootstrapIdentity {
@@ -24,6 +52,9 @@ export interface BootstrapIdentity {
   readonly membership: Membership | null;
   /** The log index of `membership`: 1 for the first membership of the cluster, 0 for null. */
   readonly membershipIndex: Index;
+  /** Releases before 1.4 leave out these two. */
+  readonly seed?: Seed | null;
+  readonly standing?: Standing | null;
 }
 
 /** "Will you join the cluster that I am creating?" */
@@ -37,6 +68,8 @@ export interface PromiseQuestion {
   readonly replaces: string | null;
   /** The `--members` list of the asking member, in its order. */
   readonly members: readonly { readonly id: NodeId; readonly peerUrl: string }[];
+  /** The state that the cluster will begin with. Absent for an empty cluster. */
+  readonly seed?: Seed;
 }
 
 export type PromiseResponse =

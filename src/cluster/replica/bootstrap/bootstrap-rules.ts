@@ -15,15 +15,21 @@
  *
  * That covers the listed members. A cluster may have grown beyond the list, and its founder may have lost its disk. The
  * members that were added call it. So a founder listens first, and creates nothing once such a member has called.
+ *
+ * A restore is a first start with data. The founder is then the member with the most recent seed, and a member with a seed
+ * promises nothing to a founder without it. The two rules above hold whichever member is the founder.
  */
 
+import { isAtLeast } from "../../raft/entry.ts";
 import type { Member, Membership, NodeId } from "../../raft/types.ts";
-import type {
-  BootstrapIdentity,
-  BootstrapOutcome,
-  BootstrapPeer,
-  ForeignCall,
-  PromiseQuestion,
+import {
+  seededIndex,
+  type BootstrapIdentity,
+  type BootstrapOutcome,
+  type BootstrapPeer,
+  type ForeignCall,
+  type PromiseQuestion,
+  type Seed,
 } from "./bootstrap-port.ts";
 
 /** This member, as its disk knows it. */
@@ -34,6 +40,7 @@ export interface OwnIdentity {
   readonly clientUrl: string;
   readonly clusterId: string | null;
   readonly promisedClusterId: string | null;
+  readonly seed?: Seed | null;
 }
 
 /** The response of one member. */
@@ -87,7 +94,7 @@ export function nextStep(round: Round): Step {
   const responses = round.seen.flatMap(({ outcome }) =>
     outcome.kind === "response" ? [outcome.response] : [],
   );
-  const running = responses.filter((response) => response.clusterId !== null);
+  const running = responses.filter((response) => response.clusterId !== null && !isReplaced(response));
   if (running.length > 0) return joinRunning(round.own, running);
 
   const { list, own, calls } = round;
@@ -103,7 +110,10 @@ export function nextStep(round: Round): Step {
     const why = `${list.length - missing.length} of ${list.length} members are up: ${missing.join("; ")}`;
     return { kind: "wait", why };
   }
-  const founder = list[0]?.id;
+  const listed = list.flatMap(({ id }) => [own, ...responses].filter(({ memberId }) => memberId === id));
+  const founder = founderAmong(listed);
+  const why = obstacle(listed, responses);
+  if (why !== null) return { kind: "wait", why };
   if (founder === own.memberId)
     return round.hasListened
       ? createTogether(round, responses)
@@ -112,6 +122,39 @@ export function nextStep(round: Round): Step {
     kind: "wait",
     why: `all ${list.length} members are up: waiting for ${founder} to create the cluster`,
   };
+}
+
+function isReplaced({ standing }: BootstrapIdentity): boolean {
+  return standing?.phase === "replaced";
+}
+
+/** The first member that has all that was restored. Without seeds, that is the first of the list. */
+function founderAmong(listed: readonly OwnIdentity[]): NodeId | undefined {
+  return listed.find((one) => listed.every((other) => covers(one.seed, other.seed)))?.memberId;
+}
+
+/** Whether a cluster that begins with `seed` has what an operator has asked for with `other`. */
+function covers(seed: OwnIdentity["seed"], other: OwnIdentity["seed"]): boolean {
+  if (other == null) return true;
+  if (seed?.clusterId !== other.clusterId || !isAtLeast(seed.last, other.last)) return false;
+  return other.isSurvivor || isAtLeast(other.last, seed.last);
+}
+
+/** Why no cluster can be created, although all listed members are up; null if one can. */
+function obstacle(listed: readonly OwnIdentity[], others: readonly BootstrapIdentity[]): string | null {
+  const replaced = others.find(isReplaced);
+  if (replaced !== undefined)
+    return `${replaced.memberId} still has the data of an earlier cluster: start it with an empty folder`;
+  const seeds = listed.flatMap(({ memberId, seed }) =>
+    seed == null ? [] : `${memberId} at entry ${seed.last.index} of cluster ${seed.clusterId}`,
+  );
+  if (seeds.length === 0) return null;
+  const older = others.find(({ seed }) => seed === undefined);
+  if (older !== undefined)
+    return `${older.memberId} runs a release that cannot begin with a restored state: upgrade it`;
+  return founderAmong(listed) === undefined
+    ? `the members have restored different states (${seeds.join(", ")}): restore the same backup on each`
+    : null;
 }
 
 /** This member is the founder, and all listed members responded and are new. */
@@ -177,8 +220,12 @@ function join(
     const why = `${memberId} belongs to cluster ${clusterId}, but this member has since promised to join ${promisedClusterId}, whose founder lost its data: empty this member's data folder and replace it`;
     return { kind: "wait", why };
   }
-  const isFirst = promisedClusterId === clusterId && membershipIndex === 1;
-  return { kind: "join", clusterId: clusterId ?? "", first: isFirst ? membership : null };
+  const step = { kind: "join", clusterId: clusterId ?? "" } as const;
+  if (promisedClusterId !== clusterId || membership === null) return { ...step, first: null };
+  if (membershipIndex !== seededIndex) return { ...step, first: membershipIndex === 1 ? membership : null };
+  // Until the snapshot arrives, this member is a learner. So it can vote, but cannot be elected with an empty state.
+  const learners = membership.voters.filter((id) => id !== memberId);
+  return { ...step, first: { ...membership, voters: [memberId], learners } };
 }
 
 /** Why this member refuses to promise; null when it may. */
@@ -192,10 +239,13 @@ export function refusal(
   const theirs = question.members.map(({ id }) => id);
   const ours = list.map(({ id }) => id);
   const isSameList = theirs.length === ours.length && ours.every((id) => theirs.includes(id));
-  if (!isSameList || theirs[0] !== ours[0] || question.founder.id !== ours[0]) {
+  const mayCreate = question.founder.id === ours[0] || question.seed !== undefined;
+  if (!isSameList || theirs[0] !== ours[0] || !mayCreate) {
     const listed = ours.length === 0 ? "no --members" : `--members ${ours.join(", ")}`;
     return `${own.memberId} was started with ${listed}, but ${question.founder.id} with --members ${theirs.join(", ")}; the list must be the same on every member, with the same member first`;
   }
+  if (!covers(question.seed, own.seed))
+    return `${own.memberId} has a restored state that ${question.founder.id} lacks`;
   if (own.promisedClusterId !== question.replaces) {
     return `${own.memberId} has promised to join another cluster since it was asked`;
   }

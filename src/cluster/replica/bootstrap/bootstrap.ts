@@ -16,6 +16,8 @@ import type {
   ForeignCall,
   PromiseResponse,
   PromiseQuestion,
+  Seed,
+  Standing,
 } from "./bootstrap-port.ts";
 import {
   nextStep,
@@ -34,10 +36,13 @@ export interface BootstrapStore {
     readonly incarnation: string;
     readonly clusterId: string | null;
     readonly promisedClusterId: string | null;
+    readonly seed: Seed | null;
   };
   savePromise(clusterId: string): Promise<void>;
   /** Makes this member part of the cluster. `first`: the first log entry; null for an empty log. */
   join(clusterId: string, first: Membership | null): Promise<void>;
+  /** The same for the founder. The cluster begins with its seed, if it has one. */
+  create(clusterId: string, first: Membership): Promise<void>;
 }
 
 /** Why this member does not belong to a cluster yet. Reported when it changes. */
@@ -98,6 +103,7 @@ export class Bootstrap implements BootstrapHandler {
   #stopped = false;
   #wake: () => void = () => {};
   #replica: MembershipSource | null = null;
+  #succession: { standing(): Standing } | null = null;
 
   constructor(options: BootstrapOptions) {
     this.#options = options;
@@ -110,11 +116,17 @@ export class Bootstrap implements BootstrapHandler {
     this.#replica = replica;
   }
 
+  /** From now on, responses to other members include this member's standing. */
+  setSuccession(succession: { standing(): Standing }): void {
+    this.#succession = succession;
+  }
+
   identity(): BootstrapIdentity {
     const status = this.#replica?.status;
     const isKnown = status !== undefined && status.membershipIndex > 0;
     const membership = isKnown ? status.membership : null;
-    return { ...this.#own, membership, membershipIndex: isKnown ? status.membershipIndex : 0 };
+    const standing = this.#succession?.standing() ?? null;
+    return { ...this.#own, standing, membership, membershipIndex: isKnown ? status.membershipIndex : 0 };
   }
 
   promise(question: PromiseQuestion): Promise<PromiseResponse> {
@@ -177,6 +189,7 @@ export class Bootstrap implements BootstrapHandler {
   }
 
   async #carryOut(step: Step): Promise<boolean> {
+    const { store } = this.#options;
     switch (step.kind) {
       case "wait":
         this.#report({ kind: "waiting", why: step.why, serverUrl: null });
@@ -184,11 +197,13 @@ export class Bootstrap implements BootstrapHandler {
       case "ask":
         if (step.drawsId) await this.#drawId(step.questions);
         return this.#ask(step.questions);
-      case "create":
-        await this.#join(this.#own.promisedClusterId ?? "", step.membership);
+      case "create": {
+        const clusterId = this.#own.promisedClusterId ?? "";
+        await this.#enter(clusterId, () => store.create(clusterId, step.membership));
         return true;
+      }
       case "join":
-        await this.#join(step.clusterId, step.first);
+        await this.#enter(step.clusterId, () => store.join(step.clusterId, step.first));
         return true;
       case "wiped": {
         const { clusterId, clientUrl } = step.response;
@@ -236,7 +251,7 @@ export class Bootstrap implements BootstrapHandler {
 
   async #ask(questions: readonly Question[]): Promise<boolean> {
     const { client, list } = this.#options;
-    const { promisedClusterId, memberId, incarnation } = this.#own;
+    const { promisedClusterId, memberId, incarnation, seed } = this.#own;
     const outcomes = await Promise.all(
       questions.map(({ peer, replaces }) =>
         client.promise(peer, {
@@ -244,6 +259,7 @@ export class Bootstrap implements BootstrapHandler {
           founder: { id: memberId, incarnation },
           replaces,
           members: list,
+          ...(seed && { seed }),
         }),
       ),
     );
@@ -257,12 +273,12 @@ export class Bootstrap implements BootstrapHandler {
   }
 
   /** Does nothing if this member has promised to join another cluster in the meantime. */
-  #join(clusterId: string, first: Membership | null): Promise<void> {
+  #enter(clusterId: string, save: () => Promise<void>): Promise<void> {
     return this.#change(async () => {
       const { promisedClusterId } = this.#own;
       if (promisedClusterId !== null && promisedClusterId !== clusterId) return;
-      await this.#options.store.join(clusterId, first);
-      this.#own = { ...this.#own, clusterId, promisedClusterId: null };
+      await save();
+      this.#own = { ...this.#own, clusterId, promisedClusterId: null, seed: null };
     });
   }
 

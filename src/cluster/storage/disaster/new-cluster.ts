@@ -1,82 +1,122 @@
 /**
- * Creates the data folder of a new cluster with one member, which begins with existing records: from a
- * backup, or from what is left after the loss of a majority. The cluster id is new, so that members of the
- * old cluster are refused. The revision leaps ahead, so that no client takes an older state for a newer one.
+ * Prepares a data folder for a new cluster that begins with existing records: from a backup, or from what is left after
+ * the loss of a majority. The cluster id is new, so that members of the old cluster are refused. The revision leaps
+ * ahead, so that no client takes an older state for a newer one.
  */
 
 import { randomUUID } from "node:crypto";
 import * as fs from "node:fs/promises";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { must } from "../../raft/assert.ts";
-import type { LogBase, Member, Membership } from "../../raft/types.ts";
-import { checksumOf, RecordTotals, type StateRecord } from "../../../state/common/record-format.ts";
+import type { Member, Membership } from "../../raft/types.ts";
+import type { Seed } from "../../replica/bootstrap/bootstrap-port.ts";
+import { recordOrigin } from "../../../state/machine/origin.ts";
+import type { StateRecord } from "../../../state/common/record-format.ts";
 import { Machine } from "../../../state/machine/machine.ts";
 import { continueAfterRestore, validTokens, type Restoration } from "../../../state/machine/restore.ts";
-import { syncPath } from "../disk/durable-path.ts";
-import { openMemberStorage, unfinishedRestore, type OpenedStorage } from "../open-member.ts";
+import { makeDurablePath, syncPath } from "../disk/durable-path.ts";
+import { lockFolder } from "../disk/folder-lock.ts";
+import { emptyBase } from "../log-base.ts";
+import { openMemberStorage } from "../open-member.ts";
 import { StorageRefusal } from "../refusal.ts";
-import { promiseOf, type DiskSteps, wait } from "../steps.ts";
+import { unfinishedRestore, writeSeed } from "../seed.ts";
+import type { RecordStore } from "../snapshot/record-store.ts";
+import { encodeSummary, summaryKey } from "../snapshot/summary.ts";
+import { type DiskSteps, wait } from "../steps.ts";
 
-/** How many records are written at once. */
-const batchRecords = 10_000;
+/** How much is written at once. */
+const batchBytes = 4 * 1024 * 1024;
 
-export interface NewCluster {
-  /** Must be empty or missing. */
+/** For records whose cluster does not matter, because the new one is only a copy to look at. */
+const ofNoCluster: Seed = { clusterId: "", last: emptyBase.last, isSurvivor: false };
+
+interface StateToRestore {
   readonly dir: string;
-  readonly member: Omit<Member, "incarnation">;
   readonly records: readonly StateRecord[];
   readonly restoration: Restoration;
+  /** Where the records come from. Without it, the new cluster replaces no other. */
+  readonly seed?: Seed;
   /** Called after each batch with the number of records written so far. */
   readonly onWritten?: ((count: number) => void) | undefined;
 }
 
-export interface CreatedCluster {
-  readonly clusterId: string;
+export interface NewCluster extends StateToRestore {
+  readonly member: Omit<Member, "incarnation">;
+}
+
+export interface RestoredState {
   readonly revisionBefore: number;
   readonly revision: number;
   readonly instances: number;
   /** The names of the stored tokens that have not expired. */
   readonly tokens: readonly string[];
+  /** The folder with the member's earlier data, if it had any. */
+  readonly keptIn?: string;
 }
 
-/**
- * After a crash, the folder is complete, or missing, or refused by a member. Throws StorageRefusal when it is not empty.
- */
-export async function createCluster({
-  dir,
-  member,
-  records,
-  restoration,
-  onWritten,
-}: NewCluster): Promise<CreatedCluster> {
-  mustBeEmpty(dir);
-  const registry = Machine.load(records);
+export interface CreatedCluster extends RestoredState {
+  readonly clusterId: string;
+}
+
+/** Leaves the state as a seed for the member's next start. Throws StorageRefusal while a member uses the folder. */
+export async function restoreSeed(state: StateToRestore): Promise<RestoredState> {
+  const { dir, records, restoration, seed } = state;
+  const registry = loaded(records);
   const revisionBefore = registry.revision;
+  if (seed !== undefined) recordOrigin(registry, seed.clusterId, restoration.nowMs);
   continueAfterRestore(registry, restoration);
-  const clusterId = randomUUID();
-  const isInPlace = isVolume(dir);
-  const unfinished = isInPlace ? join(dir, unfinishedRestore) : `${resolve(dir)}.unfinished`;
-  await fs.rm(unfinished, { recursive: true, force: true });
-  const storage = await openMemberStorage({ dir: unfinished, memberId: member.id });
+  await makeDurablePath(dir);
+  const lock = await lockFolder(dir);
   try {
-    const membership = membershipOf({ ...member, incarnation: storage.identity.incarnation });
-    await storage.join(clusterId, membership);
-    const base = {
-      // After the first entry, which `join` has written. Cluster time continues from the state's.
-      last: { term: 1, index: 1 },
-      clusterTime: registry.clusterTime,
-      membership,
-      membershipIndex: 1,
-      lastGraceAt: -1,
+    const { keptIn } = await writeSeed(dir, seed ?? ofNoCluster, (store) =>
+      writeRecords(store, registry, state),
+    );
+    return {
+      revisionBefore,
+      revision: registry.revision,
+      instances: registry.instanceCount,
+      tokens: validTokens(registry, restoration.nowMs),
+      ...(keptIn !== null && { keptIn: join(dir, keptIn) }),
     };
-    await promiseOf(writeSnapshot(storage, registry, { records, onWritten }, base));
+  } finally {
+    await lock.release();
+  }
+}
+
+function loaded(records: readonly StateRecord[]): Machine {
+  try {
+    return Machine.load(records);
+  } catch (error) {
+    const message = `the state cannot be loaded (${(error as Error).message}): use the release that wrote it, or a newer one`;
+    throw new StorageRefusal(message, { cause: error });
+  }
+}
+
+/** Also does what the founder would do at its start, for a cluster of this one member. */
+export async function restoreAlone({ member, ...state }: NewCluster): Promise<CreatedCluster> {
+  const restored = await restoreSeed(state);
+  const clusterId = randomUUID();
+  const storage = await openMemberStorage({ dir: state.dir, memberId: member.id });
+  try {
+    await storage.create(clusterId, membershipOf({ ...member, incarnation: storage.identity.incarnation }));
   } finally {
     await storage.close();
   }
+  return { clusterId, ...restored };
+}
+
+/**
+ * Like `restoreAlone`, for a new folder. After a crash, the folder is complete, or missing, or refused by a member. Throws
+ * StorageRefusal when it is not empty.
+ */
+export async function createCluster({ dir, ...cluster }: NewCluster): Promise<CreatedCluster> {
+  mustBeEmpty(dir);
+  const isInPlace = isVolume(dir);
+  const unfinished = isInPlace ? join(dir, unfinishedRestore) : `${resolve(dir)}.unfinished`;
+  await fs.rm(unfinished, { recursive: true, force: true });
+  const created = await restoreAlone({ ...cluster, dir: unfinished });
   await (isInPlace ? moveFiles(unfinished, dir) : replaceFolder(unfinished, dir));
-  const { revision, instanceCount: instances } = registry;
-  return { clusterId, revisionBefore, revision, instances, tokens: validTokens(registry, restoration.nowMs) };
+  return created;
 }
 
 function mustBeEmpty(dir: string): void {
@@ -113,23 +153,23 @@ function membershipOf(member: Member): Membership {
   return { voters: [member.id], outgoing: [], learners: [], members: [member] };
 }
 
-/** First the records, then what the restore has changed. Then the log begins after them. */
-function* writeSnapshot(
-  storage: OpenedStorage,
+/** First the records, then what the restore has changed. The founder fills in the owner and the membership. */
+function* writeRecords(
+  store: RecordStore,
   registry: Machine,
-  { records, onWritten }: Pick<NewCluster, "records" | "onWritten">,
-  base: LogBase,
+  { records, onWritten }: StateToRestore,
 ): DiskSteps {
-  const state = must(storage.state, "a member has a state snapshot");
-  const log = must(storage.log, "a member has a log");
-  const totals = new RecordTotals();
-  for (let from = 0; from < records.length; from += batchRecords) {
-    const puts = records.slice(from, from + batchRecords);
-    for (const [, bytes] of puts) totals.add(checksumOf(bytes));
-    yield* wait((done) => state.write({ puts, deletes: [], totals, base, sync: false }, done));
-    onWritten?.(from + puts.length);
+  for (let next = 0; next < records.length;) {
+    const from = next;
+    for (let bytes = 0; next < records.length && bytes < batchBytes; next += 1)
+      bytes += records[next]![1].length;
+    yield* wait((done) => store.write({ puts: records.slice(from, next), deletes: [] }, false, done));
+    onWritten?.(next);
   }
-  const changes = registry.takeChanges();
-  yield* wait((done) => state.write({ ...changes, base, sync: true }, done));
-  yield* wait((done) => log.compact(base, done));
+  const { puts, deletes, totals } = registry.takeChanges();
+  const owner = { clusterId: "", memberId: "", incarnation: "" };
+  // Cluster time continues from the state's.
+  const base = { ...emptyBase, clusterTime: registry.clusterTime };
+  const summary = encodeSummary({ owner, base, totals, isReceived: false });
+  yield* wait((done) => store.write({ puts: [...puts, [summaryKey, summary]], deletes }, true, done));
 }

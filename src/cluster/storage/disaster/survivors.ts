@@ -84,7 +84,7 @@ export async function readSurvivor(dir: string, skipped: readonly Index[] = []):
  * could have elected it. Null when none holds a state. Throws StorageRefusal when they are not of one
  * cluster. A wrong state counts only if it is the only survivor.
  */
-export function mostKnowing(survivors: readonly Survivor[]): Survivor | null {
+export function mostKnowing<One extends Omit<Survivor, "records">>(survivors: readonly One[]): One | null {
   const clusters = new Set(survivors.map(({ clusterId }) => clusterId));
   if (clusters.size > 1) {
     const list = survivors.map(({ dir, clusterId }) => `${dir} of ${clusterId}`).join(", ");

@@ -3,12 +3,15 @@
  * DecodeError.
  */
 
-import { decode, encode } from "../../../base/lib/message-pack.ts";
+import { decode, encode, type FieldReader } from "../../../base/lib/message-pack.ts";
 import { membershipToArray, readMembership } from "../../raft/wire.ts";
-import type {
-  BootstrapIdentity,
-  PromiseResponse,
-  PromiseQuestion,
+import {
+  phases,
+  type BootstrapIdentity,
+  type PromiseResponse,
+  type PromiseQuestion,
+  type Seed,
+  type Standing,
 } from "../../replica/bootstrap/bootstrap-port.ts";
 
 /** More than the membership of any cluster takes. */
@@ -17,8 +20,11 @@ export const bootstrapBytesMax = 256 * 1024;
 export const identityPath = "/peer/identity";
 export const promisePath = "/peer/bootstrap/promise";
 
-export function encodeIdentity(identity: BootstrapIdentity): Buffer {
-  const { membership } = identity;
+/** With this in the query, an identity also has the seed and the standing. Releases before 1.4 would refuse those fields. */
+export const withRestore = "restore";
+
+export function encodeIdentity(identity: BootstrapIdentity, isWithRestore = false): Buffer {
+  const { membership, seed = null, standing = null } = identity;
   return encode([
     identity.memberId,
     identity.incarnation,
@@ -28,6 +34,7 @@ export function encodeIdentity(identity: BootstrapIdentity): Buffer {
     identity.promisedClusterId,
     membership === null ? null : membershipToArray(membership),
     identity.membershipIndex,
+    ...(isWithRestore ? [seed && seedToArray(seed), standing && standingToArray(standing)] : []),
   ]);
 }
 
@@ -41,12 +48,53 @@ export function readIdentity(bytes: Buffer): BootstrapIdentity {
     promisedClusterId: fields.textOrNull(),
     membership: fields.nestedOrNull("membership", readMembership),
     membershipIndex: fields.integer(0),
+    ...(fields.hasMore() && {
+      seed: fields.nestedOrNull("seed", readSeed),
+      standing: fields.nestedOrNull("standing", readStanding),
+    }),
   }));
 }
 
-export function encodePromiseQuestion({ clusterId, founder, replaces, members }: PromiseQuestion): Buffer {
+function seedToArray({ clusterId, last, isSurvivor }: Seed): readonly unknown[] {
+  return [clusterId, last.term, last.index, isSurvivor];
+}
+
+function readSeed(fields: FieldReader): Seed {
+  return {
+    clusterId: fields.text(),
+    last: { term: fields.integer(0), index: fields.integer(0) },
+    isSurvivor: fields.boolean(),
+  };
+}
+
+function standingToArray({ phase, lineage, restoredAgoMs, idleMs }: Standing): readonly unknown[] {
+  return [phase, lineage, restoredAgoMs, idleMs];
+}
+
+function readStanding(fields: FieldReader): Standing {
+  return {
+    phase: fields.oneOf(phases),
+    lineage: fields.text(),
+    restoredAgoMs: fields.numberOrNull(0),
+    idleMs: fields.number(0),
+  };
+}
+
+export function encodePromiseQuestion({
+  clusterId,
+  founder,
+  replaces,
+  members,
+  seed,
+}: PromiseQuestion): Buffer {
   const list = members.map(({ id, peerUrl }) => [id, peerUrl]);
-  return encode([clusterId, [founder.id, founder.incarnation], replaces, list]);
+  return encode([
+    clusterId,
+    [founder.id, founder.incarnation],
+    replaces,
+    list,
+    ...(seed ? [seedToArray(seed)] : []),
+  ]);
 }
 
 export function readPromiseQuestion(bytes: Buffer): PromiseQuestion {
@@ -57,6 +105,7 @@ export function readPromiseQuestion(bytes: Buffer): PromiseQuestion {
     members: fields.list("members", (item) =>
       item.nested("member", (member) => ({ id: member.text(), peerUrl: member.text() })),
     ),
+    ...(fields.hasMore() && { seed: fields.nested("seed", readSeed) }),
   }));
 }
 

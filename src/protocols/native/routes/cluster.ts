@@ -262,6 +262,7 @@ export async function clusterFacts(
       peerTls: picture.health.get(id)?.peerTls ?? null,
     })),
     checks: [...core.checks(), ...(groupsOf(expiry.holds).length > 0 ? [heldCheck] : [])],
+    restoredFrom: picture.restoredFrom,
     platform,
     expiry,
     requests: rights.may("read", clusterResource) ? core.requests.report() : undefined,

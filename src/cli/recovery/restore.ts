@@ -1,0 +1,135 @@
+/** The work of `restore` and `recover`: choose the most recent source, and prepare a data folder with its state. */
+
+import type { Command } from "commander";
+import { counted } from "../../base/lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { timeAndAge } from "../../cluster/storage/disaster/age.ts";
+import { asOwnerOf } from "../../cluster/storage/disaster/folder-owner.ts";
+import {
+  createCluster,
+  restoreAlone,
+  restoreSeed,
+  type RestoredState,
+} from "../../cluster/storage/disaster/new-cluster.ts";
+import { mostKnowing } from "../../cluster/storage/disaster/survivors.ts";
+import { wholeNumber } from "../arguments.ts";
+import { contextOf } from "../context.ts";
+import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { Progress } from "../output/progress.ts";
+import { ownData, printSources, readSources, rowOf, type Source } from "./sources.ts";
+import { orFailure } from "./storage-failures.ts";
+import { addTargetOptions, targetOf, type Target } from "./target.ts";
+
+interface Options {
+  readonly iAcceptDataLoss?: true;
+  readonly skipEntry?: readonly number[];
+}
+
+const help = `
+Stop all members first. Run this at each member that has a data folder, and then start them all. The member's options come from
+--config and from the environment. Its old data is kept in a subfolder.
+
+The most recent source is used, by term and then by index. Unless you restore a single backup, the command only shows the
+sources until you add --i-accept-data-loss.`;
+
+export function defineRestore(command: Command): void {
+  addTargetOptions(command)
+    .option("--i-accept-data-loss", "accepts that writes which the sources lack are gone")
+    .option(
+      "--skip-entry <index>",
+      "leaves out the commands of a log entry that cannot be applied; can be repeated",
+      (text, earlier: readonly number[] | undefined) => [...(earlier ?? []), wholeNumber(text)],
+    )
+    .addHelpText("after", help)
+    .action((paths: readonly string[], options: Options) =>
+      orFailure(() => restore(command, paths, options)),
+    );
+}
+
+async function restore(
+  command: Command,
+  paths: readonly string[],
+  { iAcceptDataLoss, skipEntry }: Options,
+): Promise<void> {
+  const context = contextOf(command);
+  const isRestore = command.name() === "restore";
+  // A look at the sources needs no target. Otherwise wrong options are reported before the long reading.
+  const target = isRestore || iAcceptDataLoss ? targetOf(command) : null;
+  const sources = await readSources(
+    paths.length > 0 ? paths : [ownData((target ?? targetOf(command)).dir)],
+    skipEntry,
+  );
+  const best = mostKnowing(sources);
+  const survivors = sources.map((source) => rowOf(source, source === best));
+  const isOneBackup = isRestore && sources.length === 1 && best?.isBackup === true;
+  if (!context.isJson && !isOneBackup) printSources(survivors);
+  if (best === null)
+    throw new CommandFailure(
+      exitCodes.failed,
+      "None of these folders has a complete state. If a log entry cannot be applied, name it with --skip-entry. Otherwise restore a backup.",
+    );
+  if (target === null || !(iAcceptDataLoss || isOneBackup)) {
+    if (context.isJson) context.printDone("", { survivors });
+    throw new CommandFailure(
+      exitCodes.conflict,
+      `Nothing was changed. ${best.dir} is the most recent of these sources. Writes that only lost members have would be lost permanently. Stop all members, then repeat this with --i-accept-data-loss.`,
+    );
+  }
+  // An operator who names one backup, or a state that differed, wants exactly that state.
+  const restored = await write(target, best, !isOneBackup && !best.isWrong);
+  const { instances, keptIn, tokens } = restored;
+  const lines = [
+    `${isRestore ? "Restored" : "Recovered from"} ${best.dir}. It has ${counted(instances, "instance")}, and is the state of ${timeAndAge(best.writtenAtMs)}.`,
+    ...(keptIn === undefined ? [] : [`The member's old data is kept in ${keptIn}.`]),
+    nextStepInWords(target),
+    "",
+    lossesInWords + tokensInWords(tokens),
+  ];
+  context.printDone(lines.join("\n"), { ...restored, survivors });
+}
+
+async function write(target: Target, source: Source, isSurvivor: boolean): Promise<RestoredState> {
+  const { clusterId, last, writtenAtMs: savedAtMs } = source;
+  const records = await source.records();
+  const progress = new Progress("Writing");
+  const state = {
+    dir: target.dir,
+    records,
+    seed: { clusterId, last, isSurvivor },
+    restoration: { term: last.term, savedAtMs, nowMs: Date.now() },
+    onWritten: (count: number) => progress.report(`${count} of ${records.length} records`),
+  };
+  return asOwnerOf(target.dir, () => {
+    if (target.kind === "together") return restoreSeed(state);
+    return (target.kind === "alone" ? restoreAlone : createCluster)({ ...state, member: target.member });
+  }).finally(() => progress.end());
+}
+
+function nextStepInWords(target: Target): string {
+  if (target.kind !== "together")
+    return `Start ${target.member.id} with its usual options. It is the only member of the new cluster.
+Start the others with empty data folders. Add each with ${rollcall} members add, and ${rollcall} members promote.`;
+  const listed = target.listed.length === 0 ? "" : ` (${target.listed.join(", ")})`;
+  return `Do the same at each other member that has a data folder. Then start the members with their usual options.
+The new cluster begins when all listed members are up${listed}.`;
+}
+
+const lossesInWords = `Later writes are lost. Instances with heartbeats or a session register again by themselves.
+These are missing if they were added later, and have their old values if they were changed later:
+  Consul services whose checks are HTTP, TCP or gRPC, or that have none: register them again, or restart their programs
+  Nacos' persistent instances, Consul's catalog registrations, and other instances without heartbeats
+  keys, configurations, settings, overrides, drains, tokens and quotas
+Later removals are undone.`;
+
+/** With `-o json` all are listed. */
+const tokensNamed = 20;
+
+function tokensInWords(tokens: readonly string[]): string {
+  if (tokens.length === 0) return "";
+  const more = tokens.length > tokensNamed ? `, and ${tokens.length - tokensNamed} more` : "";
+  return `
+
+These tokens are valid with the secrets and grants of this state, even if they were removed, rotated or changed later:
+  ${tokens.slice(0, tokensNamed).join(", ")}${more}
+Repeat those changes before clients can reach the cluster: ${rollcall} tokens --help`;
+}

@@ -1,0 +1,117 @@
+/** Reads the backups and data folders from which a restore chooses, and shows them as a table. */
+
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { timeAndAge } from "../../cluster/storage/disaster/age.ts";
+import { readBackup, verifyBackup, type Backup } from "../../cluster/storage/disaster/backup-file.ts";
+import { readSurvivor, type Survivor } from "../../cluster/storage/disaster/survivors.ts";
+import { StorageRefusal } from "../../cluster/storage/refusal.ts";
+import { hasData, hasSeedToFinish, seedIn } from "../../cluster/storage/seed.ts";
+import { asText, forPeople, print, type Column } from "../output/output.ts";
+import { whileReading } from "../output/progress.ts";
+
+export interface Source extends Omit<Survivor, "records"> {
+  readonly isBackup: boolean;
+  readonly records: () => Promise<Backup["records"]>;
+}
+
+/** Where the member's own data is. An earlier run has moved it, and a second run must find it again. */
+export function ownData(dir: string): string {
+  if (hasSeedToFinish(dir))
+    throw new StorageRefusal(
+      `a restore into ${dir} was interrupted at its last step: start the member, which completes it`,
+    );
+  const keptIn = seedIn(dir)?.keptIn;
+  if (keptIn != null) return join(dir, keptIn);
+  if (existsSync(dir) && hasData(dir)) return dir;
+  throw new StorageRefusal(
+    `${dir} has no data to recover: run this at the members that still have their disks`,
+  );
+}
+
+/** One after the other, because reading locks a folder, and it may have been named twice. */
+export async function readSources(
+  paths: readonly string[],
+  skipped?: readonly number[],
+): Promise<readonly Source[]> {
+  const sources: Source[] = [];
+  for (const path of paths) {
+    if (statSync(path).isDirectory()) {
+      const survivor = await readSurvivor(path, skipped);
+      sources.push({ ...survivor, isBackup: false, records: () => Promise.resolve(survivor.records()!) });
+    } else sources.push(await backupSource(path, paths.length === 1));
+  }
+  return sources;
+}
+
+/** Several states may not fit in memory, so the chosen file is read again. A pipe can be read only once. */
+async function backupSource(path: string, isOnly: boolean): Promise<Source> {
+  const read = () => whileReading("Reading", (onProgress) => readBackup(path, { onProgress }));
+  const kept = isOnly || !statSync(path).isFile() ? await read() : null;
+  const { header, base, size } =
+    kept ?? (await whileReading("Reading", (onProgress) => verifyBackup(path, { onProgress })));
+  return {
+    isBackup: true,
+    dir: path,
+    memberId: header.member,
+    clusterId: header.clusterId,
+    last: base.last,
+    writtenAtMs: header.savedAtMs ?? statSync(path).mtimeMs,
+    appliedIndex: base.last.index,
+    state: size,
+    isWrong: false,
+    damage: [],
+    records: async () => (kept ?? (await read())).records,
+  };
+}
+
+/** One source, with what an operator needs to choose between them. */
+interface Row {
+  readonly member: string;
+  readonly folder: string;
+  readonly time: string;
+  readonly lastIndex: number;
+  readonly lastTerm: number;
+  readonly appliedIndex: number;
+  /** Null if the folder does not hold a complete state. */
+  readonly instances: number | null;
+  readonly revision: number | null;
+  readonly damage: readonly string[];
+  /** Whether the new cluster begins with this source. */
+  readonly knowsMost: boolean;
+}
+
+export function rowOf(source: Source, knowsMost: boolean): Row {
+  const { memberId, dir, writtenAtMs, last, appliedIndex, state, damage } = source;
+  return {
+    member: memberId,
+    folder: dir,
+    time: new Date(writtenAtMs).toISOString(),
+    lastIndex: last.index,
+    lastTerm: last.term,
+    appliedIndex,
+    instances: state?.instances ?? null,
+    revision: state?.revision ?? null,
+    damage,
+    knowsMost,
+  };
+}
+
+const columns: readonly Column<Row>[] = [
+  { title: "MEMBER", of: ({ member }) => member },
+  { title: "LAST ENTRY", of: ({ lastIndex }) => lastIndex },
+  { title: "OF TERM", of: ({ lastTerm }) => lastTerm },
+  { title: "SNAPSHOT AT", of: ({ appliedIndex }) => appliedIndex },
+  { title: "INSTANCES", of: ({ instances }) => instances },
+  { title: "REVISION", of: ({ revision }) => revision },
+  { title: "DAMAGED", of: ({ damage }) => damage.length > 0 },
+  { title: "KNOWS MOST", of: ({ knowsMost }) => knowsMost },
+  { title: "SOURCE", of: ({ folder }) => folder },
+  { title: "STATE OF", of: ({ time }) => timeAndAge(Date.parse(time)) },
+];
+
+/** For the operator, also when the output goes to a log. */
+export function printSources(rows: readonly Row[]): void {
+  print(asText({ rows, columns, json: rows }, forPeople));
+  for (const { folder, damage } of rows) for (const what of damage) print(`${folder}: ${what}`);
+}
