@@ -56,6 +56,9 @@ async function main(): Promise<void> {
   // A pipe takes 64 KiB at a time. Wait for the rest, or it would be lost.
   for (const stream of [process.stdout, process.stderr])
     if (stream.writableLength > 0) await new Promise<void>((resolve) => stream.write("", () => resolve()));
+  // The error of the last write reaches its listener only in the next turn.
+  const failure: NodeJS.ErrnoException | null = process.stdout.errored;
+  if (failure !== null && failure.code !== "EPIPE") await new Promise((resolve) => setImmediate(resolve));
   // A member that failed may leave timers and sockets open, which would keep the process alive.
   process.exit(status);
 }
