@@ -49,6 +49,11 @@ function stateLayers(
 export const layers: Readonly<Record<string, Layer>> = {
   "main.ts": { imports: "everything", outside: anything },
   member: { imports: "everything", outside: anything },
+  // Without `member/probes` and `cluster/transport`, which open connections.
+  "member/from-backup": {
+    imports: ["protocols/native", "serving", "cluster/replica", "cluster/storage", "state", "api", "base"],
+    outside: "nothing",
+  },
   "member/probes": {
     imports: ["serving", "cluster/replica", "cluster/runtime", "state", "base/net", "base/lib"],
     outside: anything,
@@ -153,6 +158,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   "api/types.ts": { imports: ["api/schemas.ts"], outside: ["zod"] },
   "api/configurations.ts": { imports: [], outside: "nothing" },
   "api/key-stores.ts": { imports: [], outside: "nothing" },
+  "api/key-text.ts": { imports: [], outside: "node only" },
   "api/diagnosis": { imports: ["api/types.ts", "base/lib"], outside: "nothing" },
 
   "base/observability": { imports: ["base/lib"], outside: anything },
@@ -200,6 +206,8 @@ export const layers: Readonly<Record<string, Layer>> = {
   cli: {
     imports: [
       "main.ts",
+      "member/from-backup",
+      "api/key-text.ts",
       "client",
       "links",
       "agent",

@@ -9,6 +9,9 @@ export const keyStoreTitles: Readonly<Record<KeyStoreName, string>> = {
   consul: "Consul",
 };
 
+/** The most keys in one request of an import. */
+export const importedKeysMax = 250;
+
 export function keyPath(store: KeyStoreName, key: string): string {
   return `/v1/keys/${store}/value?key=${encodeURIComponent(key)}`;
 }

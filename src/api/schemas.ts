@@ -1096,6 +1096,55 @@ export const keyPage = z
     next,
   })
   .meta({ id: "Keys" });
+const wellFormed = z.string().refine((text) => text.isWellFormed(), "must be valid Unicode");
+export const aclEntry = z
+  .strictObject({
+    permissions: z.int32().describe("The sum of read 1, write 2, create 4, delete 8 and admin 16."),
+    scheme: wellFormed.describe("`world`, `digest`, `ip` or `token`."),
+    id: wellFormed.describe("The identity within the scheme."),
+  })
+  .meta({ id: "AclEntry" });
+export const exportedKey = z
+  .strictObject({
+    key: wellFormed.min(1, "must not be empty").describe(listedKey.shape.key.description!),
+    valueBase64: z.base64("must be Base64").describe("The value."),
+    flags: z
+      .string()
+      .regex(/^(?:0|[1-9]\d{0,19})$/, "must be a decimal number")
+      .optional()
+      .describe("Consul's flags, as a decimal number of 64 bits. Absent for 0."),
+    acl: z
+      .array(aclEntry)
+      .min(1, "must not be empty")
+      .optional()
+      .describe("The ACL of a ZooKeeper node. Absent for an open node."),
+    isContainer: z.boolean().optional().describe("Whether the ZooKeeper node is a container."),
+    isNull: z.boolean().optional().describe("Whether the ZooKeeper node has null as its data."),
+  })
+  .meta({ id: "ExportedKey" });
+export const keyExport = z
+  .strictObject({
+    keys: z.array(exportedKey).describe("The persistent keys."),
+    ephemeral: z
+      .int()
+      .describe("The number of keys that this page leaves out, because they end with a lease or a session."),
+    next,
+  })
+  .meta({ id: "KeyExport" });
+const importedKey = z
+  .strictObject({
+    outcome: z
+      .enum(["created", "replaced", "unchanged", "different", "ephemeral"])
+      .describe("With `different` and `ephemeral`, such a key exists, and was not replaced."),
+    missingParent: z
+      .string()
+      .optional()
+      .describe("In a dry run: the ZooKeeper node that must be created first."),
+  })
+  .meta({ id: "ImportedKey" });
+export const keyImport = z
+  .strictObject({ results: z.array(importedKey).describe("One for each key, in the same order.") })
+  .meta({ id: "KeyImport" });
 export const keyChanged = z
   .strictObject({ revision: z.int().describe("The revision of the change.") })
   .meta({ id: "KeyChanged" });

@@ -25,6 +25,7 @@ export type ServiceCheckJson = NonNullable<SettingsJson["check"]>;
 export type TokenJson = Json<"token">;
 export type QuotaJson = Json<"quota">;
 export type ListedKey = Json<"keyPage">["keys"][number];
+export type ExportedKey = Json<"exportedKey">;
 export type EndingCredential = NonNullable<ClientList["endingCredentials"]>["inUse"][number];
 export type ClusterClient = Json<"clientList">["clients"][number];
 export type ClientList = Json<"clientList">;

@@ -205,7 +205,7 @@ const occasional: Groups = {
   },
   "Run members:": {
     dev: {
-      summary: "runs a cluster on this machine, to try things out",
+      summary: "runs a cluster on this machine, or serves a backup",
       ignores: [...clusterOptions, "output"],
       load: () => import("./commands/dev.ts"),
     },
@@ -346,8 +346,8 @@ function buildProgram(): Command {
     .hook("preAction", (_program, command) => {
       warnOfIgnoredOptions(program);
       const { caFile } = command.optsWithGlobals<GlobalOptions>();
-      // The agent trusts its CA for the members alone.
-      if (caFile !== undefined && program.args[0] !== "agent") trustCa(caFile);
+      // The agent trusts its CA for the members alone, and `dev` calls no cluster but its own.
+      if (caFile !== undefined && !["agent", "dev"].includes(program.args[0]!)) trustCa(caFile);
     });
   addGlobalOptions(program);
   for (const groups of [everyday, occasional])

@@ -15,8 +15,9 @@ export interface Ended {
 export async function rollcall(...args: readonly string[]): Promise<Ended> {
   let printed = "";
   let noted = "";
-  const toOutput = vi.spyOn(process.stdout, "write").mockImplementation((text) => {
+  const toOutput = vi.spyOn(process.stdout, "write").mockImplementation((text, done?: unknown) => {
     printed += String(text);
+    if (typeof done === "function") done();
     return true;
   });
   const toError = vi.spyOn(process.stderr, "write").mockImplementation((text) => {

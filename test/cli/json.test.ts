@@ -236,7 +236,15 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [["put", "etcd", "a", "1"], written],
     [["get", "etcd", "a"], listedKey.extend({ value: z.string() })],
     [["list", "etcd"], z.array(listedKey).length(1)],
+    [
+      ["export", "etcd", "a", at("keys.json")],
+      z.strictObject({ file: z.string(), keys: z.literal(1), ephemeral: z.int() }),
+    ],
     [["delete", "etcd", "a"], written],
+    [
+      ["import", "etcd", at("keys.json")],
+      z.object({ dryRun: z.literal(false), created: z.tuple([z.literal("a")]) }).catchall(z.tuple([])),
+    ],
   ],
   configurations: [
     [["put", "a.yaml", "a: 1"], written],

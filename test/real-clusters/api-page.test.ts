@@ -45,6 +45,7 @@ const before: Readonly<Record<string, string>> = {
   "GET /v1/services/{service}/consumers": "GET /v1/services/{service}/instances",
   "DELETE /v1/services/{service}": `DELETE ${one}`,
   "GET /v1/keys/{store}": "PUT /v1/keys/{store}/value",
+  "GET /v1/keys/{store}/export": "PUT /v1/keys/{store}/value",
   "GET /v1/configurations": "PUT /v1/configurations/{group}/{dataId}",
   "GET /v1/configurations/{group}/{dataId}/listeners": "PUT /v1/configurations/{group}/{dataId}",
   "POST /v1/configurations/{group}/{dataId}/restore": "DELETE /v1/configurations/{group}/{dataId}",

@@ -188,6 +188,8 @@ export function rows(s: string, peerUrl: string): readonly Step[] {
     put(`/v1/keys/consul/value?key=${s}`, { body: { value: "20" } }),
     get(`/v1/keys/consul/value?key=${s}`),
     get("/v1/keys/consul"),
+    get("/v1/keys/consul/export"),
+    post("/v1/keys/consul/import?overwrite=true", { keys: [{ key: s, valueBase64: "MzA=" }] }),
     drop(`/v1/keys/consul/value?key=${s}`),
     put(`/v1/configurations/G/${s}`, { body: { content: "limit: 20", type: "yaml" } }),
     get(`/v1/configurations/G/${s}`),

@@ -25,6 +25,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { freePortRun } from "../support/free-ports.ts";
 import { needs } from "../support/needs.ts";
+import { servedBackup } from "../support/served-backup.ts";
 import { ShellProcess } from "../support/shell-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 
@@ -113,12 +114,12 @@ async function clusterOf({ commands }: Block) {
     await terminal.ended();
     await start();
   };
-  return { urls, terminal, run, restart };
+  return { data, urls, terminal, run, restart };
 }
 
-test("the README's first screen registers, renews and discovers, through a dead leader and a restart", async (context) => {
+test("the README's first screen registers, renews and discovers, through a dead leader, a restart and a backup", async (context) => {
   needs(context, "curl");
-  const { run, restart } = await clusterOf(ofKind("checkout")[0]!);
+  const { data, run, restart } = await clusterOf(ofKind("checkout")[0]!);
   const [register, renew, discover, kill, renewAgain] = ofKind("job").flatMap(({ commands }) => commands);
   expect(JSON.parse(await run(register!))).toMatchObject({ created: true });
   expect(JSON.parse(await run(renew!))).toMatchObject({ ttlMs: 600_000 });
@@ -130,6 +131,12 @@ test("the README's first screen registers, renews and discovers, through a dead 
   expect(await run(renewAgain!)).toBe("web/a1 renewed for 10m.\n");
   await restart();
   expect(await run(ofKind("restarted", readme)[0]!.commands[0]!)).toMatch(/^a1\t127\.0\.0\.1:3000\tup\t/m);
+
+  await run(`./scripts/rollcall backup ${data}/readme.backup`);
+  const { url } = await servedBackup(`${data}/readme.backup`);
+  expect(await run(`./scripts/rollcall instances web --server ${url}`)).toMatch(
+    /^a1\t127\.0\.0\.1:3000\tup\t/m,
+  );
 });
 
 test("what Getting started has people try does what it shows (long)", async (context) => {

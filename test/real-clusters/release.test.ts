@@ -5,6 +5,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeEach, expect, test } from "vitest";
+import { keyStoreNames } from "../../src/api/key-stores.ts";
+import type { Json } from "../../src/api/types.ts";
+import { servedBackup } from "../support/served-backup.ts";
 import type * as Client from "../../src/client/registry.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import { mustStillWork, readAll, storeOneOfEach, type Addresses } from "../release/contents.ts";
@@ -221,7 +224,7 @@ test.each(
   },
 );
 
-test.each(releaseNames)("a backup of the %s release is restored by today's", async (name) => {
+test.each(releaseNames)("a backup of the %s release is served and restored by today's", async (name) => {
   const earlier = unpacked.get(name)!;
   const { cluster, addressesOf } = await startRelease(name, { size: 1 });
   const [member] = cluster.members as [MemberProcess];
@@ -229,6 +232,16 @@ test.each(releaseNames)("a backup of the %s release is restored by today's", asy
   const stored = await readAll(addressesOf(member), holders);
   const file = join(cluster.folder, "backup");
   await command(earlier.program, "--server", member.clientUrl, "backup", file);
+  const { url } = await servedBackup(file);
+  const services = async (server: string): Promise<readonly string[]> => {
+    const found = (await (await fetch(`${server}/v1/services`)).json()) as Json<"services">;
+    return found.services.map((one) => `${one.name}: ${one.instances.total}`);
+  };
+  expect(await services(url)).toEqual(await services(member.clientUrl));
+  for (const store of keyStoreNames) {
+    const exported = await (await fetch(`${url}/v1/keys/${store}/export`)).json();
+    expect(exported).toHaveProperty("keys.0.valueBase64");
+  }
   await member.kill();
   member.wipe();
   const { dataFolder, peerPort } = member.settings;

@@ -395,6 +395,7 @@ const adviceOn: Partial<Record<Code, string>> = {
     "Check the network, the firewall and DNS between it and the leader. Each member must be able to connect to the peer port of every other one.",
   member_behind: `It catches up by itself, unless its disk, CPU or network is too slow. To watch it: ${rollcall} status -w`,
   member_slow: moreCpu,
+  serves_backup: "To see the present state or to change it, use the address of a member.",
   memory_full: lessMemory,
   disk_slow: fasterDisk,
   memory_low: lessMemory,

@@ -22,6 +22,7 @@ export const codes = {
   earlier_backups: "warning",
   expiry_held: "warning",
   holds_off: "info",
+  serves_backup: "info",
   versions_differ: "info",
   clocks_differ: "warning",
   other_cluster: "warning",

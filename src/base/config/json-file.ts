@@ -13,6 +13,8 @@ export interface JsonFile {
   readonly value: unknown;
   /** The line of the value at this path of keys and indexes. */
   readonly lineOf: (...path: readonly (string | number)[]) => number;
+  /** That value as it is written; undefined if there is none. */
+  readonly sourceOf: (...path: readonly (string | number)[]) => string | undefined;
   /** What its author has probably not meant, with the line. Shows none of the file's values. */
   readonly doubts: readonly string[];
 }
@@ -58,6 +60,10 @@ export function parseJsonFile(text: string): JsonFile {
   return {
     value: getNodeValue(root),
     lineOf: (...path) => lineAt(findNodeAtLocation(root, [...path])?.offset ?? 0),
+    sourceOf: (...path) => {
+      const node = findNodeAtLocation(root, [...path]);
+      return node && text.slice(node.offset, node.offset + node.length);
+    },
     doubts,
   };
 }

@@ -1,6 +1,5 @@
 import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
-import { writeFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { Option, type Command } from "commander";
 import { namedNamespace, queryString } from "../../client/cluster/paths.ts";
@@ -19,7 +18,7 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { duration, numberBetween, wholeNumber } from "../arguments.ts";
 import { limitOption } from "../output/client-table.ts";
 import { awaitListeners, printListeners } from "../stores/configuration-listeners.ts";
-import { bytesOfFile, fileOption, givenValue, printValue } from "../stores/contents.ts";
+import { bytesOfFile, fileOption, givenValue, printValue, saveFile } from "../stores/contents.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { note } from "../output/output.ts";
@@ -270,13 +269,8 @@ async function exportAll(context: Context, file: string): Promise<void> {
     `/v1/configurations/export${queryOf(context, { consistency: "linearizable" })}`,
   );
   const zip = await buffer(parts);
-  if (file === "-") return printValue(zip);
-  // Configurations often hold passwords.
-  await writeFile(file, zip, { flag: "wx", mode: 0o600 }).catch((error: NodeJS.ErrnoException) => {
-    throw error.code === "EEXIST"
-      ? new CommandFailure(exitCodes.conflict, `${file} exists already.`)
-      : new CommandFailure(exitCodes.failed, `${file} cannot be written: ${error.message}.`);
-  });
+  await saveFile(file, zip);
+  if (file === "-") return;
   context.printDone(
     `The configurations of namespace ${context.namespace} were saved in ${file}.`,
     { file, bytes: zip.length },

@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { resolve } from "node:path";
 import { numberBetween } from "../arguments.ts";
 import { LocalCluster } from "../dev/local-cluster.ts";
@@ -11,7 +11,11 @@ interface Options {
   readonly reset?: true;
   readonly demo?: true;
   readonly gateways?: true;
+  readonly from?: string;
 }
+
+/** Not a member's port, or the clients of a stopped member on this machine would read the backup. */
+const backupBasePort = 7_700;
 
 export function define(command: Command): void {
   command
@@ -26,7 +30,17 @@ export function define(command: Command): void {
     .option("--reset", "starts with empty members: removes what an earlier cluster left in --data")
     .option("--demo", "adds example services that call each other")
     .option("--gateways", "also opens the ports for clients of Consul, etcd, ZooKeeper, Nacos, xDS and DNS")
-    .action(async ({ members, data, port, reset, demo, gateways }: Options) => {
+    .addOption(
+      new Option(
+        "--from <backup>",
+        `serves this backup read-only instead, by default at port ${backupBasePort + 1}`,
+      ).conflicts(["members", "data", "reset", "demo", "gateways"]),
+    )
+    .action(async ({ members, data, port, reset, demo, gateways, from }: Options) => {
+      if (from !== undefined) {
+        const base = command.getOptionValueSource("port") === "default" ? backupBasePort : port;
+        return (await import("../dev/from-backup.ts")).runFromBackup(from, base + 1);
+      }
       const kind = { isReset: reset === true, isDemo: demo === true, hasGateways: gateways === true };
       await new LocalCluster({ size: members, folder: resolve(data), port, ...kind }).run();
     });

@@ -1,4 +1,4 @@
-import { Argument, type Command } from "commander";
+import { Argument, Option, type Command } from "commander";
 import type { Json, ListedKey } from "../../api/types.ts";
 import { queryString } from "../../client/cluster/paths.ts";
 import { counted } from "../../base/lib/in-words.ts";
@@ -6,7 +6,8 @@ import { keyPath, keyStoreNames, type KeyStoreName } from "../../api/key-stores.
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Api } from "../requests/api.ts";
 import { wholeNumber } from "../arguments.ts";
-import { fileOption, givenValue, printValue } from "../stores/contents.ts";
+import { fileOption, givenValue, printValue, someKeys } from "../stores/contents.ts";
+import type { ImportOptions } from "../stores/key-transfer.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { changeEach, mustAgree, mustHaveWorked, type Outcome } from "../instances/many.ts";
@@ -113,6 +114,29 @@ export function define(keys: Command): void {
         context.printDone(`${key} was deleted (revision ${written.revision}).`, written, [key]);
       },
     );
+
+  subcommand("export", "saves the persistent keys with a prefix, with their flags and ACLs")
+    .argument("<prefix>", '"" for all keys')
+    .argument("[file]", "the file to create; - writes to standard output", "-")
+    .action(
+      async (store: KeyStoreName, prefix: string, file: string, _options: unknown, command: Command) => {
+        const { exportKeys } = await import("../stores/key-transfer.ts");
+        await exportKeys(contextOf(command), store, prefix, file);
+      },
+    );
+
+  subcommand("import", "creates the keys of a file of keys export, or of consul kv export")
+    .argument("<file>", "- reads standard input")
+    .addOption(
+      new Option("--if-present <choice>", "what to do if a key exists, and is different")
+        .choices(["abort", "skip", "overwrite"])
+        .default("abort"),
+    )
+    .option("--dry-run", "lists what would change, and changes nothing")
+    .action(async (store: KeyStoreName, file: string, options: ImportOptions, command: Command) => {
+      const { importKeys } = await import("../stores/key-transfer.ts");
+      await importKeys(contextOf(command), store, file, options);
+    });
 }
 
 async function keysOfAllStores(api: Api): Promise<readonly ListedKey[]> {
@@ -149,8 +173,6 @@ function remove(
   return api.writeOnce("DELETE", keyPath(store, key) + condition);
 }
 
-const shownMax = 20;
-
 /** Deletes only what was listed: a key that has changed since then stays. */
 async function deleteAll(
   { api, printDone }: Context,
@@ -160,14 +182,8 @@ async function deleteAll(
 ): Promise<void> {
   const keys = await keysWith(api, store, prefix);
   if (keys.length === 0) throw new CommandFailure(exitCodes.notFound, `No key begins with ${prefix}.`);
-  const more = keys.length > shownMax ? [`and ${keys.length - shownMax} more`] : [];
-  note(
-    [
-      `${counted(keys.length, "key")} will be deleted:`,
-      ...keys.slice(0, shownMax).map(({ key }) => key),
-      ...more,
-    ].join("\n  "),
-  );
+  const names = keys.map(({ key }) => key);
+  note(someKeys(`${counted(keys.length, "key")} will be deleted:`, names));
   if (!isAgreed) await mustAgree();
   // ZooKeeper's nodes must go before their parents.
   const levels = Map.groupBy(keys.toReversed(), ({ key }) =>
@@ -190,4 +206,5 @@ const help = `
 Each protocol has its own keys. In a key, \\xNN stands for a byte.
   ${rollcall} keys list zookeeper /dubbo
   ${rollcall} keys put consul shop/limit 20
-  ${rollcall} keys get etcd /shop/tls.crt > tls.crt`;
+  ${rollcall} keys get etcd /shop/tls.crt > tls.crt
+  ${rollcall} keys export consul shop/ shop.json`;

@@ -1,5 +1,7 @@
 /** The values of keys and configurations: from arguments and files, and to standard output. */
 
+import { fstatSync, writeFileSync } from "node:fs";
+import { open, rm } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
 import { readFileBytes } from "../../base/config/text-file.ts";
@@ -34,4 +36,47 @@ export async function givenValue(
 export function printValue(value: Buffer): void {
   if (process.stdout.isTTY) print(value.toString().replaceAll("\r\n", "\n").replace(/\n$/, ""));
   else process.stdout.write(value);
+}
+
+/** `file`: a path that does not exist yet, or - for standard output. Leaves no file that is incomplete. */
+export async function saveFile(file: string, bytes: Buffer): Promise<void> {
+  try {
+    await (file === "-" ? writeToOutput(bytes) : createFile(file, bytes));
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code === "EEXIST") throw new CommandFailure(exitCodes.conflict, `${file} exists already.`);
+    const what = file === "-" ? "The output" : file;
+    throw new CommandFailure(exitCodes.failed, `${what} cannot be written: ${message}.`);
+  }
+}
+
+async function writeToOutput(bytes: Buffer): Promise<void> {
+  if (process.stdout.isTTY) return printValue(bytes);
+  // Node's stream for a file does not notice that a disk took only a part.
+  if (fstatSync(1).isFile()) return writeFileSync(1, bytes);
+  await new Promise<void>((resolve, reject) =>
+    process.stdout.write(bytes, (error) => (error ? reject(error) : resolve())),
+  );
+}
+
+async function createFile(path: string, bytes: Buffer): Promise<void> {
+  // Keys and configurations often hold passwords.
+  const file = await open(path, "wx", 0o600);
+  try {
+    await file.writeFile(bytes);
+    await file.sync();
+  } catch (error) {
+    await rm(path, { force: true });
+    throw error;
+  } finally {
+    await file.close();
+  }
+}
+
+const shownMax = 20;
+
+/** The heading, and the first keys below it. */
+export function someKeys(heading: string, keys: readonly string[]): string {
+  const more = keys.length > shownMax ? [`and ${keys.length - shownMax} more`] : [];
+  return [heading, ...keys.slice(0, shownMax), ...more].join("\n  ");
 }

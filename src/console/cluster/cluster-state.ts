@@ -43,14 +43,14 @@ export function isPersistent({ sinceMs }: RequestFailure): boolean {
 }
 
 /**
- * The problems that every page shows: the critical ones, and a hold that concerns this namespace. Only the first of each
- * code, so that five full disks do not fill the screen. The Cluster page lists the rest.
+ * The problems that every page shows: the critical ones, a hold that concerns this namespace, and that this is a backup.
+ * Only the first of each code, so that five full disks do not fill the screen. The Cluster page lists the rest.
  */
 export function forBanner(problems: readonly Verdict[], namespace: string): readonly Verdict[] {
   const isHold = (one: Verdict): boolean =>
     one.code === "expiry_held" && (one.namespace ?? namespace) === namespace;
   return worstFirst(problems)
-    .filter((one) => one.severity === "critical" || isHold(one))
+    .filter((one) => one.severity === "critical" || one.code === "serves_backup" || isHold(one))
     .filter(({ code }, index, all) => all.findIndex((one) => one.code === code) === index);
 }
 

@@ -81,7 +81,7 @@ export function isOpen([first, ...others]: readonly Entry[]): boolean {
   return others.length === 0 && first?.scheme === "world" && first.permissions === permissions.all;
 }
 
-function isValid({ scheme, id }: Entry): boolean {
+export function isValid({ scheme, id }: Entry): boolean {
   if (scheme === "world") return id === "anyone";
   if (scheme === "digest") return id.split(":").length === 2;
   if (scheme === "token") return id !== "";
@@ -100,7 +100,7 @@ function networkOf(id: string): BlockList | null {
   return network;
 }
 
-function accessListOf(registry: MachineView, path: string): readonly Entry[] {
+export function accessListOf(registry: MachineView, path: string): readonly Entry[] {
   const stored = registry.key(accessListName(path));
   if (stored === null) return open;
   // A list that is older than the node belonged to an earlier node at this path.

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { defaultConfig } from "../../../src/base/config/options.ts";
 import { storeEndpoints } from "../../../src/protocols/native/endpoints.ts";
-import { keyAsText, keyFromText } from "../../../src/protocols/native/stores/key-text.ts";
+import { keyAsText, keyFromText } from "../../../src/api/key-text.ts";
 import {
   digestIdentity,
   permissions,

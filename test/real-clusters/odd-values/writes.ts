@@ -150,6 +150,16 @@ function operatorWrites(): readonly Write[] {
     http("native", "DELETE /v1/quotas/{scope}/{name}", quota, setQuota),
     putKey,
     http("native", "DELETE /v1/keys/{store}/value", key, putKey),
+    ...Object.entries({
+      consul: { key: "own/imported", flags: "7" },
+      zookeeper: { key: "/imported", acl: [{ permissions: 31, scheme: "ip", id: "127.0.0.1" }] },
+    }).map(([store, fields]) =>
+      http("native", "POST /v1/keys/{store}/import", {
+        names: { store },
+        query: { overwrite: "true" },
+        body: { keys: [{ ...fields, valueBase64: "djE=" }] },
+      }),
+    ),
     publish,
     unpublish,
     http("native", `POST ${path}/restore`, named, unpublish),

@@ -20,6 +20,17 @@ export const allExamples: Readonly<Record<string, Example>> = {
   getKey: { ...ofKey, response: { ...key, value: "20" } },
   deleteKey: { ...ofKey, response: written },
   listKeys: { ...ofKey, query: "prefix=shop/", response: { keys: [key] } },
+  exportKeys: {
+    ...ofKey,
+    query: "prefix=shop/",
+    response: { keys: [{ key: key.key, valueBase64: "MjA=" }], ephemeral: 0 },
+  },
+  importKeys: {
+    ...ofKey,
+    query: "dryRun=true",
+    body: { keys: [{ key: "shop/colour", valueBase64: "cmVk", flags: "42" }] },
+    response: { results: [{ outcome: "created" }] },
+  },
   listConfigurations: { query: "search=shop", response: { configurations: [{ ...name, ...published }] } },
   exportConfigurations: { saveAs: "configurations.zip", response: "" },
   importConfigurations: {

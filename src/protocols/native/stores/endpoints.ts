@@ -18,8 +18,9 @@ import {
 import { integer, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
 import { policies } from "../../../serving/policy.ts";
 import { consulStore, etcdStore } from "./flat-stores.ts";
-import { keyAsText, keyFromText } from "./key-text.ts";
+import { keyAsText, keyChars, keyFromText } from "../../../api/key-text.ts";
 import { changeKey, listKeys, noSuchKey, type Entry, type Store } from "./store.ts";
+import { transferEndpoints } from "./transfer-endpoints.ts";
 import { zookeeperStore } from "./zookeeper-store.ts";
 
 const stores: Readonly<Record<KeyStoreName, Store>> = {
@@ -27,9 +28,6 @@ const stores: Readonly<Record<KeyStoreName, Store>> = {
   zookeeper: zookeeperStore,
   consul: consulStore,
 };
-
-/** As much as fits into a URL. */
-const keyChars = 16_384;
 
 const path = "/v1/keys/{store}/value";
 const params = { store: oneOf(keyStoreNames) };
@@ -185,6 +183,7 @@ export const keyEndpoints: readonly Endpoint[] = [
       });
     },
   }),
+  ...transferEndpoints,
 ];
 
 /** A name can have a megabyte. */

@@ -4,7 +4,7 @@ import { writeIf, isUnchanged } from "../../../serving/writes/update.ts";
 import type { Comparison, Key, KeyRange, Operation } from "../../../state/keyspace/model.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
-import { keyAsText } from "./key-text.ts";
+import { keyAsText } from "../../../api/key-text.ts";
 
 export interface Store {
   /** Throws `invalid_argument` for a key that the protocol cannot have. */

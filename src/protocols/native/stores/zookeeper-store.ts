@@ -7,13 +7,18 @@ import { allKeysResource, keyResource } from "../../../serving/access/key-resour
 import { needsOfProviderKey } from "../../../serving/access/command-rights.ts";
 import { announcedBy } from "../../../serving/access/provider-keys.ts";
 import { instanceToPut } from "../../common/keys/described-instance.ts";
-import { hasPermission, permissions, tokenIdentities } from "../../zookeeper/access-lists.ts";
+import {
+  hasPermission,
+  permissions,
+  tokenIdentities,
+  type Identities,
+} from "../../zookeeper/access-lists.ts";
 import { writerOf, unscopedView } from "../../zookeeper/client.ts";
 import { ZooKeeperError } from "../../zookeeper/errors.ts";
 import { createdName, nodeName, parentOf, removalOf } from "../../../state/keyspace/node-names.ts";
 import { checkPath, childrenOf } from "../../zookeeper/tree.ts";
 import { putKeepingLease } from "./flat-stores.ts";
-import { keyAsText } from "./key-text.ts";
+import { keyAsText } from "../../../api/key-text.ts";
 import { rangeAfter, type Change, type Entry, type Store } from "./store.ts";
 
 const root = keyRoots.zookeeper;
@@ -120,13 +125,16 @@ function creation(caller: Caller, path: string, value: Uint8Array): Change {
 }
 
 /** The caller has the identities of its token and its address. Without tokens, everyone is an operator. */
-function isPermitted(caller: Caller, path: string, wanted: keyof typeof permissions): boolean {
+export function identitiesOf(caller: Caller): Identities {
   const all = [{ scheme: "ip", id: caller.request.address }, ...tokenIdentities(caller)];
-  const identities = { all, creator: [], isSuper: caller.rights.may("operate", allKeysResource) };
-  return hasPermission(unscopedView(caller), path, permissions[wanted], identities);
+  return { all, creator: [], isSuper: caller.rights.may("operate", allKeysResource) };
 }
 
-function mustBePermitted(caller: Caller, path: string, wanted: keyof typeof permissions): void {
+function isPermitted(caller: Caller, path: string, wanted: keyof typeof permissions): boolean {
+  return hasPermission(unscopedView(caller), path, permissions[wanted], identitiesOf(caller));
+}
+
+export function mustBePermitted(caller: Caller, path: string, wanted: keyof typeof permissions): void {
   if (isPermitted(caller, path, wanted)) return;
   throw new RollcallError(
     "forbidden",

@@ -2,6 +2,9 @@
 
 import { isUtf8 } from "node:buffer";
 
+/** As much as fits into a URL. */
+export const keyChars = 16_384;
+
 const escape = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
 
 /** `key`: one character for each byte. */

@@ -1,0 +1,45 @@
+/** `rollcall dev --from`: serves a backup until Ctrl-C. */
+
+import { counted, timeInWords } from "../../base/lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { createLogger } from "../../base/observability/logger.ts";
+import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
+import { readBackup } from "../../cluster/storage/disaster/backup-file.ts";
+import { serveBackup, type BackupServer } from "../../member/from-backup/backup-server.ts";
+import { print } from "../output/output.ts";
+import { orFailure } from "../recovery/storage-failures.ts";
+
+export async function runFromBackup(file: string, port: number): Promise<void> {
+  const server = await start(file, port);
+  await new Promise((resolve) => onStopSignals(resolve));
+  await server.stop();
+}
+
+/** A function of its own, so that the records are freed once the state is loaded. */
+async function start(file: string, port: number): Promise<BackupServer> {
+  const backup = await orFailure(() => readBackup(file));
+  const server = await serveBackup(
+    backup,
+    port,
+    createLogger({ level: "error", format: "pretty", fields: {} }),
+  );
+  const { savedAtMs } = backup.header;
+  const { instances, keys, revision } = backup.size;
+  const age =
+    savedAtMs === undefined ? "" : `, saved ${timeInWords(Math.max(0, Date.now() - savedAtMs))} ago`;
+  print(`
+  ${file}${age}: ${counted(instances, "instance")} and ${counted(keys, "key")} at revision ${revision}.
+
+  The console: ${server.url}
+
+  The backup is read-only. It needs no token, so every user of this machine can read it.
+
+  Try, in another terminal:
+
+    ${rollcall} services --server ${server.url}
+    ${rollcall} keys list --server ${server.url}
+
+  Ctrl-C stops it.
+`);
+  return server;
+}
