@@ -115,6 +115,7 @@ function native(port: number): Protocol {
       "/explain": [{ query: "zone=zone-1" }],
       "/watch": [{ until: "}}\n" }],
       "/keys/{store}": ["etcd", "consul", "zookeeper"].map((store) => ({ names: { store } })),
+      "POST /keys/{store}/import": [{ names: { store: "consul" } }],
       "/value": [{ query: `key=${id}` }],
       "PUT /value": [{ query: `key=${id}` }],
       "DELETE /value": [{ query: `key=${id}` }],
