@@ -70,7 +70,10 @@ test("an operator who follows the guide keeps an instance through restarts, a lo
   await expectHealthy("cart\nlater\n");
 
   for (const id of ["n2", "n3"]) await site.run("sudo systemctl stop rollcall", id);
-  await site.follow(blocksOf("recovery.md", "## Go on without"));
+  const alone = blocksOf("recovery.md", "## Go on without");
+  await site.follow(alone.slice(0, -1));
+  for (const id of ["n2", "n3"]) await site.logged(id, "not a member of the cluster");
+  await site.follow(alone.slice(-1));
   await expectHealthy("cart\nlater\n");
 
   await site.follow([...blocksOf("upgrades.md"), ...blocksOf("rotation.md")]);
