@@ -17,6 +17,8 @@ x-member: &member
   security_opt: ["no-new-privileges:true"]
   # Longer than the 10 s within which a member ends by itself.
   stop_grace_period: 15s
+  # Docker's default driver never rotates, and its logs are usually on the disk of the volumes.
+  logging: { driver: local }
 
 # A folder, because a container with a single mounted file keeps the old content when that file is replaced.
 x-secrets: &secrets

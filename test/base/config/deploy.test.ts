@@ -65,3 +65,7 @@ test("the manual's commands make the files that Kubernetes and compose.yml read,
   const mounted = new Set(read("compose.yml").match(/(?<=\/etc\/rollcall\/)\w+\.(?:crt|key|json)/g));
   expect(new Set(readdirSync(join(folder, "certificates/members")))).toEqual(mounted);
 });
+
+test.each(["compose.yml", "../../docker-compose.yml"])("%s rotates the logs of its members", (file) => {
+  expect(/^x-member:[^]*?\n\n/m.exec(read(file))?.[0]).toContain("logging: { driver: local }");
+});

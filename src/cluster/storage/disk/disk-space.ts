@@ -2,6 +2,7 @@
  * The free space on the disk of a data folder, and a reserve: a file that is deleted when the disk is full.
  */
 
+import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import type { DiskVolume } from "../../replica/ports.ts";
@@ -17,16 +18,17 @@ export class NodeDiskVolume implements DiskVolume {
   readonly #reserveBytes: number;
   /** Whether the reserve is complete, or being written. */
   #isReserved: boolean;
+  #isBusy = false;
 
   constructor(dir: string, reserveBytes: number) {
     this.#dir = dir;
     this.#path = join(dir, reserveName);
     this.#reserveBytes = reserveBytes;
-    this.#isReserved = reserveBytes === 0 || sizeOf(this.#path) >= reserveBytes;
+    this.#isReserved = allocatedBytes(this.#path) >= reserveBytes;
   }
 
   measure(done: (freeBytes: number | null) => void): void {
-    fs.statfs(this.#dir, (error, stats) => done(error === null ? stats.bavail * stats.bsize : null));
+    fs.statfs(this.#dir, (error, stats) => done(error === null ? freeBytesIn(stats) : null));
   }
 
   releaseReserve(): void {
@@ -36,25 +38,41 @@ export class NodeDiskVolume implements DiskVolume {
   }
 
   restoreReserve(): void {
-    if (this.#isReserved) return;
-    this.#isReserved = true;
-    fs.open(this.#path, "w", 0o600, (error, file) => {
-      if (error === null) this.#fill(file, 0);
-      else this.#isReserved = false;
-    });
+    if (this.#isBusy || this.#reserveBytes === 0) return;
+    this.#isBusy = true;
+    void this.#restore()
+      .catch(() => this.releaseReserve())
+      .finally(() => (this.#isBusy = false));
   }
 
-  /** Writes zeros, because a length alone takes no disk space. */
-  #fill(file: number, written: number): void {
-    const bytes = Math.min(stepBytes, this.#reserveBytes - written);
-    if (bytes <= 0 || !this.#isReserved) return fs.close(file, () => {});
-    fs.write(file, new Uint8Array(bytes), 0, bytes, written, (error, count) => {
-      if (error === null) return this.#fill(file, written + count);
-      fs.close(file, () => this.releaseReserve());
-    });
+  /** Writes random bytes, because zeros take no space on a file system that compresses. */
+  async #restore(): Promise<void> {
+    // Somebody may have deleted it.
+    if (this.#isReserved && (await fs.promises.stat(this.#path).catch(() => null)) !== null) return;
+    this.#isReserved = true;
+    const file = await fs.promises.open(this.#path, "w", 0o600);
+    try {
+      for (let left = this.#reserveBytes; left > 0 && this.#isReserved; left -= stepBytes)
+        await file.appendFile(randomBytes(Math.min(stepBytes, left)));
+    } finally {
+      await file.close();
+    }
   }
 }
 
-function sizeOf(path: string): number {
-  return fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+/** Blocks count in `frsize`, which older versions of Node lack. On Docker Desktop's bind mounts, `bsize` is 256 times that. */
+export function freeBytesIn({
+  bavail,
+  bsize,
+  frsize = 0,
+}: {
+  readonly bavail: number;
+  readonly bsize: number;
+  readonly frsize?: number;
+}): number {
+  return bavail * (frsize > 0 ? frsize : bsize);
+}
+
+function allocatedBytes(path: string): number {
+  return (fs.statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
 }
