@@ -165,6 +165,14 @@ groups:
           summary: "A member cannot open a new connection to {{ $labels.about }}."
           action: "See which, and why: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/peer_unreachable"
+      - alert: RollcallFileLost
+        expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="file_lost"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Something has deleted a file from the data folder of {{ $labels.about }}."
+          action: "See which, and whether it was written anew: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/file_lost"
       - alert: RollcallStartFails
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="start_fails"}) > 0
         for: 5m

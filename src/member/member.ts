@@ -63,6 +63,7 @@ import { setupOf } from "./setup.ts";
 import { permanentRenewalMs, renewPermanentInstances } from "./permanent-instances.ts";
 import { Rejoining, rejoiningTickMs } from "./rejoining.ts";
 import { backupTickMs, ScheduledBackups } from "./scheduled-backups.ts";
+import { LostFiles } from "./lost-files.ts";
 import { NextStart, type OptionsFile } from "./next-start.ts";
 import { Garbage, garbageTickMs } from "./garbage.ts";
 import { Succession, successionTickMs } from "./succession.ts";
@@ -103,6 +104,7 @@ export class Member {
   readonly #logger: Logger;
   readonly #storage: OpenedStorage;
   #folder: FolderPresence | null = null;
+  #lostFiles: LostFiles | null = null;
   readonly #version = ownVersion();
   readonly #metrics: Metrics;
   readonly #network: HttpPeerNetwork;
@@ -206,6 +208,7 @@ export class Member {
         ...this.#checksOfPeers(),
       ],
       operatorChecks: () => [
+        ...(this.#lostFiles?.checks() ?? []),
         ...(this.#replica === null ? [] : this.#nextStart.checks(this.#replica.status.membership)),
         ...this.#checksOfOtherClusters(),
       ],
@@ -488,6 +491,7 @@ export class Member {
 
   #watchFolder(replica: Replica): void {
     this.#folder = this.#storage.presence();
+    this.#lostFiles = new LostFiles(this.#storage, this.#logger, nodeClock);
     let checked = { index: -1, atMs: 0 };
     this.#core.every("check of the data folder", folderCheckMs, async () => {
       const [{ lastIndex: index }, atMs] = [replica.status, nodeClock.monotonicMs()];
@@ -498,6 +502,7 @@ export class Member {
   }
 
   async #checkFolder(): Promise<void> {
+    await this.#lostFiles?.check();
     if (this.#folder === null || this.#replica?.status.storageFailed !== false) return;
     const loss = await this.#folder.loss();
     if (loss !== null) this.#replica.folderLost(loss);
@@ -565,6 +570,7 @@ export class Member {
     // A first start that is under way may still be writing.
     await this.#entering;
     await backupsStopped;
+    await this.#lostFiles?.stop();
     await this.#storage.close();
     this.#stopLagReports();
     this.#stopCredentialChecks();

@@ -1,6 +1,6 @@
 /** Faults that show only at the next failure or restart, and the manual's restart in spite of them. */
 
-import { execFile } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import type { Verdict } from "../../src/api/diagnosis/verdict.ts";
 import type { Cluster } from "../../src/api/types.ts";
+import { readSurvivor } from "../../src/cluster/storage/disaster/survivors.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { rollcall } from "../support/command.ts";
 import type { MemberProcess } from "../support/member-process.ts";
@@ -321,4 +322,27 @@ test("if the member with the lost entries is elected before any other write, all
   await startLedBy(cluster, n1, n2, n3);
   await cluster.sameState();
   expect((await cluster.request(n2, "GET", "/v1/services/web/instances/lost")).status).toBe(200);
+});
+
+test("a clean-up of *.log is reported, and loses nothing, also just before or after a stop", async () => {
+  const cluster = await TestCluster.start({ flags: { ...steadyLeader, "retain-entries": "2" } });
+  const { members } = cluster;
+  const cleanUp = (some: readonly MemberProcess[]) =>
+    execFileSync("find", [...some.map(({ settings }) => settings.dataFolder), "-name", "*.log", "-delete"]);
+  const [killed, stopped] = [cluster.member("n1"), cluster.member("n2")];
+  for (let i = 0; i < 10; i += 1) await put(cluster, killed, `a${i}`);
+  for (const member of members)
+    expect((await cluster.request(member, "POST", "/v1/cluster/compact")).status).toBe(200);
+  cleanUp([killed]);
+  await expect.poll(() => killed.log).toContain("replaced the deleted files");
+  await expect.poll(() => problemsAt(members)).toMatchObject([{ code: "file_lost", member: "n1" }]);
+  await expect
+    .poll(async () => JSON.stringify(await rollcall(["check", "can-stop", "n1"], serverOf(members))))
+    .toContain("has deleted state.1/*.log");
+
+  cleanUp([stopped]);
+  await Promise.all(members.map((member) => member.kill(member === killed ? "SIGKILL" : "SIGTERM")));
+  cleanUp([cluster.member("n3")]);
+  for (const { settings } of members)
+    expect((await readSurvivor(settings.dataFolder)).state).toMatchObject({ instances: 10 });
 });

@@ -246,6 +246,23 @@ export function startFailsCheck(id: string, reason: string): ReadinessCheck {
   return { name: "next_start", ok: true, detail, code: "start_fails", member: id };
 }
 
+/** `files`: paths within the data folder. `failure`: why the last repair failed. */
+export function fileLostCheck(
+  id: string,
+  {
+    files,
+    isRepaired,
+    failure,
+  }: { readonly files: readonly string[]; readonly isRepaired: boolean; readonly failure: string | null },
+): ReadinessCheck {
+  const named = `${files.slice(0, 3).join(", ")}${files.length > 3 ? ` and ${files.length - 3} more` : ""}`;
+  const outcome = isRepaired
+    ? "It has written the contents anew, and has lost no data"
+    : `A restart may lose its data, because ${failure === null ? "it is still writing the contents anew" : `it cannot write the contents anew: ${failure}`}`;
+  const detail = `something has deleted ${named} from the data folder of ${id}. ${outcome}`;
+  return { name: "files", ok: true, detail, code: "file_lost", member: id };
+}
+
 /** `listed`: the members in its `--members`. */
 export function foundingCheck(id: string, listed: readonly string[]): ReadinessCheck {
   const detail = `the options of ${id} list only ${listed.join(" and ")} in --members, so with an empty data folder it could create a second cluster`;

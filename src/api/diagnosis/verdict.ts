@@ -48,6 +48,7 @@ export const codes = {
   member_cloned: "critical",
   member_replaced: "warning",
   peer_unreachable: "warning",
+  file_lost: "warning",
   start_fails: "warning",
   would_found_cluster: "warning",
   member_not_reached: "info",

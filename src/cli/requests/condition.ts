@@ -84,7 +84,7 @@ async function findCanStop(connection: Connection, named: string | undefined): P
   }
   // It may be stopped for good, so this is no obstacle.
   const warnings = problemsOf(seen)
-    .filter((one) => one.code === "start_fails" && one.member === id)
+    .filter((one) => (one.code === "start_fails" || one.code === "file_lost") && one.member === id)
     .map(({ problem }) => problem);
   return {
     isMet: true,

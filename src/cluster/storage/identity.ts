@@ -11,7 +11,7 @@ import { replaceFile } from "./disk/files.ts";
 import { StorageRefusal } from "./refusal.ts";
 import type { DiskSteps } from "./steps.ts";
 
-const identityPath = "identity.json";
+export const identityPath = "identity.json";
 
 /** The format of every file in the folder. A folder of any other format is refused. */
 export const storageFormat = 4;

@@ -2,6 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
+import { access } from "node:fs/promises";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import type { Membership, NodeId } from "../raft/types.ts";
@@ -9,11 +10,11 @@ import type { Clock, LogStore, RecoveredState, Scheduler, StateStore } from "../
 import { nodeClock, nodeScheduler } from "../runtime/node-runtime.ts";
 import { type Disk, DiskError } from "./disk/disk.ts";
 import { makeDurablePath } from "./disk/durable-path.ts";
-import { type FolderLock, lockFolder } from "./disk/folder-lock.ts";
+import { type FolderLock, lockFolder, lockPath } from "./disk/folder-lock.ts";
 import { FolderPresence } from "./disk/folder-presence.ts";
 import { NodeDisk } from "./disk/node-disk.ts";
-import type { Identity } from "./identity.ts";
 import { openStorage, type Storage, type StorageEnvironment, type StorageReport } from "./open-storage.ts";
+import { type Identity, identityPath, writeIdentity } from "./identity.ts";
 import { StorageRefusal } from "./refusal.ts";
 import {
   claimSeed,
@@ -97,7 +98,7 @@ export class OpenedStorage {
   readonly #dir: string;
   readonly #environment: StorageEnvironment;
   #storage: Storage;
-  readonly #lock: FolderLock;
+  #lock: FolderLock;
 
   constructor(
     dir: string,
@@ -161,6 +162,38 @@ export class OpenedStorage {
   /** Only once the member belongs to a cluster. */
   presence(): FolderPresence {
     return new FolderPresence(this.#dir, watermarkPath, () => this.#storage.stores?.log.segmentPaths ?? []);
+  }
+
+  /** The deleted files that `replaceLostFiles` can write anew, as paths within the folder. */
+  async lostFiles(): Promise<readonly string[]> {
+    const state = this.#storage.stores?.state;
+    const lost = state === undefined ? [] : [...(await promiseOf(state.lostFiles()))];
+    for (const path of [identityPath, lockPath]) if (await this.#lacks(path)) lost.push(path);
+    return lost;
+  }
+
+  async replaceLostFiles(): Promise<void> {
+    const state = this.#storage.stores?.state;
+    if (state !== undefined) await promiseOf(state.replaceLostFiles());
+    if (await this.#lacks(identityPath))
+      await promiseOf(writeIdentity(new NodeDisk(this.#dir), this.identity));
+    if (await this.#lacks(lockPath)) {
+      await this.#lock.release();
+      this.#lock = await lockFolder(this.#dir);
+    }
+  }
+
+  /** Leaves no data in the snapshot's `*.log`, which a clean-up may delete while the member is down. */
+  async flushSnapshot(): Promise<void> {
+    const state = this.#storage.stores?.state;
+    if (state !== undefined) await promiseOf(state.flush());
+  }
+
+  #lacks(path: string): Promise<boolean> {
+    return access(join(this.#dir, path)).then(
+      () => false,
+      ({ code }: NodeJS.ErrnoException) => code === "ENOENT",
+    );
   }
 
   /** Frees the memory of `recovered`, once the member has taken its contents. */

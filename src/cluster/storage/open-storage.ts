@@ -63,7 +63,7 @@ export interface StorageReport {
 /** The stores of a member that belongs to a cluster. */
 export interface MemberStores {
   readonly log: LogStore & Pick<WriteAheadLog, "segmentPaths">;
-  readonly state: StateStore;
+  readonly state: StateStore & Pick<SnapshotStore, "lostFiles" | "replaceLostFiles" | "flush">;
   readonly recovered: RecoveredState;
 }
 

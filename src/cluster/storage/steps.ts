@@ -61,3 +61,32 @@ export function failureOf(error: Error | null): DiskError | null {
   if (error === null || error instanceof DiskError) return error;
   throw error;
 }
+
+/** Lets one function at a time use something, in the order of their calls. */
+export class Mutex {
+  #isTaken = false;
+  readonly #waiting: (() => void)[] = [];
+
+  get isTaken(): boolean {
+    return this.#isTaken;
+  }
+
+  *acquire(): DiskSteps {
+    if (this.#isTaken) yield* wait((done) => void this.#waiting.push(() => done(null)));
+    this.#isTaken = true;
+  }
+
+  release(): void {
+    this.#isTaken = false;
+    this.#waiting.shift()?.();
+  }
+
+  *around(steps: DiskSteps): DiskSteps {
+    yield* this.acquire();
+    try {
+      yield* steps;
+    } finally {
+      this.release();
+    }
+  }
+}

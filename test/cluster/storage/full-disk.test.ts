@@ -1,14 +1,16 @@
 // Fills a real disk: a small tmpfs, if this user may mount one.
 
 import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { must } from "../../../src/cluster/raft/assert.ts";
 import type { StorageFailure } from "../../../src/cluster/replica/ports.ts";
 import type { StateRecord } from "../../../src/state/common/record-format.ts";
-import { NodeDiskVolume } from "../../../src/cluster/storage/disk/disk-space.ts";
+import { freeBytesIn, NodeDiskVolume } from "../../../src/cluster/storage/disk/disk-space.ts";
 import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
 import { needsMounts } from "../../support/needs.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -103,4 +105,67 @@ test("the reserve takes disk space, is freed, and is set aside again", async () 
   volume.restoreReserve();
   await waitFor(() => !fs.existsSync(join(dir, "reserve")), { what: "what could not be set aside is gone" });
   expect(await free()).toBeGreaterThan(0);
+});
+
+test("a reserve that takes no space, or was deleted, is replaced by one that cannot be compressed", async () => {
+  const reserve = join(root, "reserve");
+  fs.writeFileSync(reserve, "");
+  fs.truncateSync(reserve, 2 * megabyte);
+  const volume = new NodeDiskVolume(root, 2 * megabyte);
+  const restored = (): number => {
+    volume.restoreReserve();
+    return fs.statSync(reserve).blocks * 512;
+  };
+  await expect.poll(restored).toBe(2 * megabyte);
+  expect(gzipSync(fs.readFileSync(reserve)).length).toBeGreaterThan(2 * megabyte);
+  fs.rmSync(reserve);
+  await expect.poll(restored).toBe(2 * megabyte);
+});
+
+test("free space is what df shows, and is counted in fragments where they differ from blocks", async () => {
+  fs.writeFileSync(join(root, "ballast"), Buffer.alloc(megabyte));
+  const [, shown] = execFileSync("df", ["-B1", "--output=avail", root], { encoding: "utf8" }).split("\n");
+  expect(await new Promise((resolve) => new NodeDiskVolume(root, 0).measure(resolve))).toBe(Number(shown));
+  expect(freeBytesIn({ bavail: 10, bsize: megabyte, frsize: 4_096 })).toBe(40_960);
+  expect(freeBytesIn({ bavail: 10, bsize: 512 })).toBe(5_120);
+});
+
+/** A snapshot whose first record is only in its log file, and whose second one has met a full disk. */
+async function aFullSnapshot() {
+  const storage = await openMemberStorage({ dir, memberId: "n1" });
+  await storage.join("c1", membership);
+  const records = ["a", "b"].map((key) => recordOf(key, randomBytes(50_000).toString("hex")));
+  const write = (at: number): Promise<string> => {
+    const changes = changesOf(records.slice(0, at), [records[at]!]);
+    return ended((done) => storage.state!.write({ ...changes, base: baseAt(1, 1), sync: true }, done));
+  };
+  await write(0);
+  expect(() => fs.writeFileSync(join(root, "ballast"), Buffer.alloc(8 * megabyte))).toThrow("ENOSPC");
+  expect(await write(1)).toBe("full");
+  const cleanUp = (): void => void execFileSync("find", [dir, "-name", "*.log", "-delete"]);
+  return { storage, records, retry: () => write(1), cleanUp };
+}
+
+test("a snapshot that loses its log file on a full disk stays open, and is written anew once there is space", async () => {
+  const { storage, records, retry, cleanUp } = await aFullSnapshot();
+  cleanUp();
+  expect(await retry()).toBe("shortage");
+  await expect(storage.replaceLostFiles()).rejects.toThrow(/no space/i);
+  expect(await storage.lostFiles()).toEqual(["state.1/*.log"]);
+  fs.rmSync(join(root, "ballast"));
+  await storage.replaceLostFiles();
+  expect(await retry()).toBe("done");
+  await storage.close();
+  const again = await openMemberStorage({ dir, memberId: "n1" });
+  expect(contentsOf(again.recovered!.snapshot.records)).toEqual(contentsOf(records));
+  await again.close();
+});
+
+test("a snapshot that loses its log file while a full disk keeps it closed counts as failed", async () => {
+  const { storage, retry, cleanUp } = await aFullSnapshot();
+  expect(await retry()).toBe("full");
+  cleanUp();
+  fs.rmSync(join(root, "ballast"));
+  expect(await retry()).toBe("failed");
+  await storage.close();
 });

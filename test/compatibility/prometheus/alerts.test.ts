@@ -108,6 +108,7 @@ test.for<[string, Record<string, string>, readonly string[]]>([
     { [problem("n2", "start_fails", "n2")]: steady(1) },
     ["RollcallStartFails"],
   ],
+  ["a file was deleted", { [problem("n2", "file_lost", "n2")]: steady(1) }, ["RollcallFileLost"]],
   ["a disk is nearly full", { [problem("n1", "disk_full", "n2")]: steady(1) }, ["RollcallDiskSpaceLow"]],
   [
     "a member's state differs",

@@ -530,6 +530,17 @@ export const mutants: readonly Mutant[] = [
       error: /the lock has not passed on/,
     },
   },
+  {
+    name: "the loss of the snapshot's log file goes unnoticed",
+    file: "cluster/storage/snapshot/level-files.ts",
+    find: `? [] : [logFile]`,
+    replace: `? [] : []`,
+    unitTest: {
+      file: "test/member/lost-files.test.ts",
+      only: "any one file",
+      error: /silent loss of state\.1\/\d+\.log/,
+    },
+  },
   // The replicated state.
   {
     name: "a watch that is resumed skips a change",

@@ -10,6 +10,9 @@ import { join } from "node:path";
 import { Level } from "level";
 import { StorageRefusal } from "../refusal.ts";
 
+/** The file that is locked. Without it, a second process could use the folder. */
+export const lockPath = "lock/LOCK";
+
 export interface FolderLock {
   release(): Promise<void>;
 }

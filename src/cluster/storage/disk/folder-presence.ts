@@ -22,15 +22,19 @@ export class FolderPresence {
 
   /** What is lost; null if nothing is, or if the system cannot tell now. */
   async loss(): Promise<string | null> {
-    const inode = await this.#inodeOf(this.#anchor);
-    if (inode === "gone" || (inode !== "unknown" && inode !== this.#inode))
-      return `the data folder ${this.#dir} was deleted, unmounted or replaced`;
+    if (await this.isGone()) return `the data folder ${this.#dir} was deleted, unmounted or replaced`;
     for (const name of this.#needed()) {
       // The member itself may have removed it meanwhile.
       if ((await this.#inodeOf(name)) === "gone" && this.#needed().includes(name))
         return `the log file ${join(this.#dir, name)} was deleted`;
     }
     return null;
+  }
+
+  /** Whether the path no longer leads to the folder that the member has opened. */
+  async isGone(): Promise<boolean> {
+    const inode = await this.#inodeOf(this.#anchor);
+    return inode === "gone" || (inode !== "unknown" && inode !== this.#inode);
   }
 
   #inodeOf(name: string): Promise<bigint | "gone" | "unknown"> {

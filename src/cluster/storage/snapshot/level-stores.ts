@@ -12,6 +12,7 @@ import type { StateRecord } from "../../../state/common/record-format.ts";
 import { makeDurableFolder, syncPath } from "../disk/durable-path.ts";
 import { type DiskDone, DiskError } from "../disk/disk.ts";
 import { removeDamagedTables } from "./damaged-tables.ts";
+import { LevelFiles } from "./level-files.ts";
 import type {
   ReadDone,
   RecordBatch,
@@ -19,6 +20,7 @@ import type {
   RecordStores,
   RecordView,
   StoreDone,
+  StoreFiles,
 } from "./record-store.ts";
 
 type Database = Level<string, Uint8Array>;
@@ -27,10 +29,12 @@ type Database = Level<string, Uint8Array>;
 interface Compactable {
   compactRange(start: string, end: string): Promise<void>;
   approximateSize(start: string, end: string): Promise<number>;
+  getProperty(name: string): string;
 }
 
 /** Keys of records begin with a lower-case letter. */
 const allKeys = ["", "~"] as const;
+const unusedKey = " ";
 
 /**
  * LevelDB drops a deleted value only when it compacts its level, and the third level may have a gigabyte. So the store
@@ -102,6 +106,11 @@ export class LevelStores implements RecordStores {
 }
 
 class LevelStore implements RecordStore {
+  readonly files: StoreFiles = {
+    missing: (done) => finish("listing the state snapshot", this.#files.missing(), done),
+    flush: (done) => finish("flushing the state snapshot", this.#flush(), done),
+  };
+  readonly #files: LevelFiles;
   readonly #folder: string;
   readonly #database: Database;
   /** The newest of LevelDB's log files whose name is durable. */
@@ -111,6 +120,7 @@ class LevelStore implements RecordStore {
 
   constructor(folder: string, database: Database) {
     this.#folder = folder;
+    this.#files = new LevelFiles(folder, database as Database & Compactable);
     this.#database = database;
   }
 
@@ -144,6 +154,12 @@ class LevelStore implements RecordStore {
     if (this.#bytesToCompaction <= 0) void this.#compact();
   }
 
+  /** Every compaction begins with a flush. It reports no error, but the next write does. */
+  async #flush(): Promise<void> {
+    await (this.#database as Database & Compactable).compactRange(unusedKey, unusedKey);
+    await this.#write([], [unusedKey], true);
+  }
+
   /** In the background. If it fails, the next write reports what is wrong with the disk. */
   async #compact(): Promise<void> {
     const database = this.#database as Database & Compactable;
@@ -161,10 +177,11 @@ class LevelStore implements RecordStore {
    * file has to be synced too.
    */
   async #syncLogs(): Promise<void> {
-    const logs = (await fs.readdir(this.#folder)).filter((name) => name.endsWith(".log")).toSorted();
+    const logs = (await this.#files.list()).filter((name) => name.endsWith(".log")).toSorted();
     if (logs.length > 1) for (const name of logs) await syncIfThere(join(this.#folder, name));
-    const newest = logs.at(-1) ?? "";
-    if (newest === this.#newestLog) return;
+    const newest = logs.at(-1);
+    // A deleted log file must not stop the member, which writes it anew.
+    if (newest === undefined || newest === this.#newestLog) return;
     await syncPath(this.#folder);
     this.#newestLog = newest;
   }

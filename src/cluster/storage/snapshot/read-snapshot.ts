@@ -69,11 +69,20 @@ function* readStore(stores: RecordStores, number: number): DiskSteps<StoredSnaps
  * written.
  */
 export function* readSnapshot(store: RecordStore): DiskSteps<LoadedSnapshot | null> {
+  const pages: Buffer[] = [];
+  const summary = yield* scanSnapshot(store, (page) => void pages.push(packed(page)));
+  return summary === null ? null : { summary, records: { [Symbol.iterator]: () => unpacked(pages) } };
+}
+
+/** Like `readSnapshot`, but keeps no records. */
+export function* scanSnapshot(
+  store: RecordStore,
+  onPage?: (page: readonly StateRecord[]) => void,
+): DiskSteps<SnapshotSummary | null> {
   const view = store.view();
   try {
     const summary = yield* readSummary(view);
     if (summary === null) return null;
-    const pages: Buffer[] = [];
     const found = new RecordTotals();
     let last = summaryKey;
     for (;;) {
@@ -84,7 +93,7 @@ export function* readSnapshot(store: RecordStore): DiskSteps<LoadedSnapshot | nu
         if (!isIntact(record)) throw new DiskError("failed", `the record ${record[0]} is damaged`);
         found.add(checksumOf(record[1]));
       }
-      pages.push(packed(page));
+      onPage?.(page);
       [last] = end;
     }
     const { totals } = summary;
@@ -92,7 +101,7 @@ export function* readSnapshot(store: RecordStore): DiskSteps<LoadedSnapshot | nu
       const message = `it has ${found.count} records with the sum ${found.sum}, but should have ${totals.count} with the sum ${totals.sum}`;
       throw new DiskError("failed", message);
     }
-    return { summary, records: { [Symbol.iterator]: () => unpacked(pages) } };
+    return summary;
   } finally {
     view.close();
   }

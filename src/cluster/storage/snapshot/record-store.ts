@@ -31,7 +31,19 @@ export interface RecordStore {
   write(batch: RecordBatch, sync: boolean, done: DiskDone): void;
   view(): RecordView;
   close(done: DiskDone): void;
+  /** Absent for a store in memory. */
+  readonly files?: StoreFiles;
 }
+
+export interface StoreFiles {
+  /** The names of the files that the store needs to open again, and that are gone. */
+  missing(done: (error: DiskError | null, names: readonly string[] | null) => void): void;
+  /** Writes the recent batches from memory into a table, so that the log file is no longer needed. */
+  flush(done: DiskDone): void;
+}
+
+/** Stands for a missing log file, whose number only LevelDB knows. */
+export const logFile = "*.log";
 
 /** Numbered stores. The one with the highest number is the present one. */
 export interface RecordStores {

@@ -26,7 +26,7 @@ import {
 import { DiskError } from "../disk/disk.ts";
 import type { Owner } from "../identity.ts";
 import { baseToArray, readBase } from "../log-base.ts";
-import { failureOf, nextTurn, run, type DiskSteps, wait } from "../steps.ts";
+import { failureOf, nextTurn, run, type DiskSteps, type Mutex, wait } from "../steps.ts";
 import type { RecordStore, RecordStores, RecordView } from "./record-store.ts";
 import { encodeSummary, type SnapshotSummary, summaryKey } from "./summary.ts";
 
@@ -155,25 +155,11 @@ export class SnapshotSender implements SnapshotSource {
   }
 }
 
-/** There is one temporary store at a time. The next snapshot has to wait until an aborted one was removed. */
-export class TemporaryPlace {
-  #isTaken = false;
-  readonly #waiting: (() => void)[] = [];
-
-  *acquire(): DiskSteps {
-    if (this.#isTaken) yield* wait((done) => void this.#waiting.push(() => done(null)));
-    this.#isTaken = true;
-  }
-
-  release(): void {
-    this.#isTaken = false;
-    this.#waiting.shift()?.();
-  }
-}
-
 export interface ReceiverOptions {
   readonly stores: RecordStores;
-  readonly place: TemporaryPlace;
+  /** There is one temporary store at a time. The next snapshot has to wait until an aborted one was removed. */
+  readonly place: Mutex;
+  readonly nextNumber: () => number;
   readonly owner: Owner;
   readonly expected: SnapshotMeta;
   readonly scheduler: Scheduler;
@@ -261,7 +247,7 @@ export class SnapshotReceiver implements SnapshotSink {
     const { stores, place } = this.#options;
     yield* place.acquire();
     try {
-      const number = (stores.list().at(-1) ?? 0) + 1;
+      const number = this.#options.nextNumber();
       const records = yield* wait<RecordStore>((done) => stores.createTemporary(number, done));
       return { number, records };
     } catch (error) {

@@ -18,10 +18,11 @@ import type {
 } from "../../replica/ports.ts";
 import { DiskError } from "../disk/disk.ts";
 import type { Owner } from "../identity.ts";
-import { failureOf, nextTurn, run, type DiskSteps, wait } from "../steps.ts";
-import { readSnapshot, readSummary, stateOf } from "./read-snapshot.ts";
-import type { RecordStore, RecordStores } from "./record-store.ts";
-import { SnapshotReceiver, SnapshotSender, TemporaryPlace } from "./snapshot-transfer.ts";
+import { failureOf, Mutex, nextTurn, run, type DiskSteps, wait } from "../steps.ts";
+import { copySnapshot } from "./copy-snapshot.ts";
+import { readSnapshot, readSummary, scanSnapshot, stateOf } from "./read-snapshot.ts";
+import { logFile, type RecordStore, type RecordStores } from "./record-store.ts";
+import { SnapshotReceiver, SnapshotSender } from "./snapshot-transfer.ts";
 import { encodeSummary, summaryKey } from "./summary.ts";
 
 export interface SnapshotStoreStart {
@@ -37,7 +38,13 @@ export class SnapshotStore implements StateStore {
   readonly #stores: RecordStores;
   readonly #scheduler: Scheduler;
   readonly #owner: Owner;
-  readonly #place = new TemporaryPlace();
+  readonly #place = new Mutex();
+  /** Held by a batch, and while lost files are replaced. */
+  readonly #writing = new Mutex();
+  /** The files that the open store has lost. It must stay open, because only it has their contents. */
+  #lost: readonly string[] = [];
+  /** The position of the last batch that was written to this store; 0 before the first. */
+  #writtenIndex = 0;
   #store: RecordStore;
   #number: number;
   #isWriting = false;
@@ -64,7 +71,7 @@ export class SnapshotStore implements StateStore {
   write(batch: StateBatch, done: StorageDone): void {
     assert(!this.#isWriting, "one batch is under way at a time");
     this.#isWriting = true;
-    run(this.#write(batch), (error) => {
+    run(this.#writing.around(this.#write(batch)), (error) => {
       this.#isWriting = false;
       const failure = failureOf(error);
       if (failure?.kind === "failed") this.#failure = failure;
@@ -83,18 +90,73 @@ export class SnapshotStore implements StateStore {
     const records = { puts: [...puts, [summaryKey, summary] as const], deletes };
     try {
       yield* wait((done) => this.#store.write(records, batch.sync, done));
+      this.#writtenIndex = base.last.index;
     } catch (error) {
       this.#temporaryFailure = failureOf(error as Error);
+      yield* this.#mustHaveFiles();
       throw error;
     }
   }
 
   /** The store must be as it was before the failed batch or after it. So it is verified, as at a start. */
   *#reopen(): DiskSteps {
+    yield* this.#mustHaveFiles();
     yield* wait((done) => this.#store.close(() => done(null)));
     this.#store = yield* wait<RecordStore>((done) => this.#stores.open(this.#number, done));
-    yield* readSnapshot(this.#store);
+    const summary = yield* scanSnapshot(this.#store);
+    // On a full disk the store stays closed for long, and that is when people delete files named *.log.
+    if ((summary?.base.last.index ?? 0) < this.#writtenIndex)
+      throw new DiskError("failed", `state.${this.#number} has lost a file while it was closed`);
     this.#temporaryFailure = null;
+  }
+
+  /** A lost file is no failure of the disk: batches wait until it was replaced. */
+  *#mustHaveFiles(): DiskSteps {
+    const [lost] = yield* this.lostFiles();
+    if (lost === undefined) return;
+    this.#temporaryFailure = new DiskError("shortage", `${lost} was deleted, and is not replaced yet`);
+    throw this.#temporaryFailure;
+  }
+
+  /** Paths within the data folder. If the system cannot tell now, those that were found earlier. */
+  *lostFiles(): DiskSteps<readonly string[]> {
+    const { files } = this.#store;
+    if (files === undefined) return [];
+    const missing = yield* wait<readonly string[]>((done) =>
+      files.missing((_error, names) => done(null, names ?? [])),
+    );
+    if (files === this.#store.files) this.#lost = [...new Set([...this.#lost, ...missing])];
+    return this.#lost.map((name) => `state.${this.#number}/${name}`);
+  }
+
+  /** Writes anew what `lostFiles` has found. After a DiskError it may be called again. */
+  *replaceLostFiles(): DiskSteps {
+    if (this.#lost.length === 0) return;
+    if (this.#place.isTaken) throw new DiskError("shortage", "a snapshot is being received from the leader");
+    yield* this.#place.around(this.#writing.around(this.#rewrite()));
+  }
+
+  *#rewrite(): DiskSteps {
+    // A flush writes a few MiB at most. So it fits into the time of a stop, and onto a disk that has no space for a copy.
+    if (this.#lost.every((name) => name === logFile) && (yield* this.flush())) {
+      this.#lost = [];
+      return;
+    }
+    const number = this.#nextNumber();
+    const store = yield* copySnapshot(this.#store, this.#stores, number);
+    yield* wait((done) => this.#switchTo(number, store, () => done(null)));
+  }
+
+  /** Returns whether the store now does without its log file. */
+  *flush(): DiskSteps<boolean> {
+    const { files } = this.#store;
+    if (files === undefined || this.#temporaryFailure !== null) return false;
+    return yield* wait<boolean>((done) => files.flush((error) => done(null, error === null)));
+  }
+
+  /** The folder of the present store may have been deleted. */
+  #nextNumber(): number {
+    return Math.max(this.#number, ...this.#stores.list()) + 1;
   }
 
   openSnapshot(done: (failure: StorageFailure | null, source: SnapshotSource | null) => void): void {
@@ -128,6 +190,7 @@ export class SnapshotStore implements StateStore {
     return new SnapshotReceiver({
       stores: this.#stores,
       place: this.#place,
+      nextNumber: () => this.#nextNumber(),
       owner: this.#owner,
       expected,
       scheduler: this.#scheduler,
@@ -145,13 +208,19 @@ export class SnapshotStore implements StateStore {
     const store = yield* wait<RecordStore>((done) => this.#stores.open(number, done));
     const snapshot = yield* readSnapshot(store);
     if (snapshot === null) throw new DiskError("failed", "the received state snapshot is gone");
+    this.#switchTo(number, store, () => {});
+    return stateOf(snapshot);
+  }
+
+  #switchTo(number: number, store: RecordStore, removed: () => void): void {
     const old = { number: this.#number, store: this.#store };
     this.#number = number;
     this.#store = store;
+    this.#lost = [];
+    this.#writtenIndex = 0;
     this.#failure = null;
     this.#temporaryFailure = null;
     // The new one counts from now on. The remains of the old one are removed at the next start.
-    old.store.close(() => this.#stores.remove(old.number, () => {}));
-    return stateOf(snapshot);
+    old.store.close(() => this.#stores.remove(old.number, removed));
   }
 }
