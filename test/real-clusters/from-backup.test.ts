@@ -24,8 +24,11 @@ test("a served backup calls nobody, expires nothing and writes nothing, whatever
     cluster.request(member, "PUT", `${instances}/${id}`, { host: "127.0.0.1", port, ...more });
   await register("probed", { checks: [{ kind: "tcp", intervalMs: 1_000 }] });
   await expect.poll(() => calls).toBeGreaterThan(0);
+  await cluster.request(member, "PUT", "/v1/keys/etcd/value?key=large", { value: "x".repeat(400_000) });
   await register("short", { ttlMs: 5_000 });
-  await rollcall("backup", file, "-s", member.clientUrl);
+  // On a busy machine, the command can take longer than the TTL.
+  const renewals = setInterval(() => void register("short", { ttlMs: 5_000 }), 1_000);
+  await rollcall("backup", file, "-s", member.clientUrl).finally(() => clearInterval(renewals));
   await cluster.request(member, "DELETE", `${instances}/probed`);
 
   mkdirSync(empty);
@@ -41,7 +44,15 @@ test("a served backup calls nobody, expires nothing and writes nothing, whatever
   await expect
     .poll(async () => (await cluster.request(member, "GET", `${instances}/clock`)).status)
     .toBe(404);
-  for (const write of ["keys put etcd a 1", "deregister web/short", "renew web/short"])
+  await terminal.printed("the state of 20");
+  const exported = join(cluster.folder, "keys.json");
+  expect(await rollcall("keys", "export", "etcd", "large", exported, "-s", url)).toMatchObject({ status: 0 });
+  for (const write of [
+    `keys import etcd ${exported}`,
+    "keys put etcd a 1",
+    "deregister web/short",
+    "renew web/short",
+  ])
     expect(await rollcall(...write.split(" "), "-s", url)).toMatchObject({
       status: 4,
       noted: expect.stringContaining("read-only"),

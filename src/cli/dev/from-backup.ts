@@ -1,12 +1,14 @@
 /** `rollcall dev --from`: serves a backup until Ctrl-C. */
 
-import { counted, timeInWords } from "../../base/lib/in-words.ts";
+import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { createLogger } from "../../base/observability/logger.ts";
 import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
+import { timeAndAge } from "../../cluster/storage/disaster/age.ts";
 import { readBackup } from "../../cluster/storage/disaster/backup-file.ts";
 import { serveBackup, type BackupServer } from "../../member/from-backup/backup-server.ts";
 import { print } from "../output/output.ts";
+import { whileReading } from "../output/progress.ts";
 import { orFailure } from "../recovery/storage-failures.ts";
 
 export async function runFromBackup(file: string, port: number): Promise<void> {
@@ -17,7 +19,9 @@ export async function runFromBackup(file: string, port: number): Promise<void> {
 
 /** A function of its own, so that the records are freed once the state is loaded. */
 async function start(file: string, port: number): Promise<BackupServer> {
-  const backup = await orFailure(() => readBackup(file));
+  const backup = await orFailure(() =>
+    whileReading("Reading", (onProgress) => readBackup(file, { onProgress })),
+  );
   const server = await serveBackup(
     backup,
     port,
@@ -25,8 +29,7 @@ async function start(file: string, port: number): Promise<BackupServer> {
   );
   const { savedAtMs } = backup.header;
   const { instances, keys, revision } = backup.size;
-  const age =
-    savedAtMs === undefined ? "" : `, saved ${timeInWords(Math.max(0, Date.now() - savedAtMs))} ago`;
+  const age = savedAtMs === undefined ? "" : `, the state of ${timeAndAge(savedAtMs)}`;
   print(`
   ${file}${age}: ${counted(instances, "instance")} and ${counted(keys, "key")} at revision ${revision}.
 

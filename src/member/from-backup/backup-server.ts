@@ -15,7 +15,7 @@ import { createHttpServer } from "../../serving/listeners/http/http-server.ts";
 import { Metrics } from "../../serving/metrics/metrics.ts";
 import { ownWorkInTurns } from "../../serving/overload/long-work.ts";
 import { Machine } from "../../state/machine/machine.ts";
-import { FrozenMember, frozenMemberId as memberId } from "./frozen-member.ts";
+import { FrozenMember, frozenMemberId as memberId, refuse } from "./frozen-member.ts";
 
 export interface BackupServer {
   readonly url: string;
@@ -32,7 +32,10 @@ export async function serveBackup(backup: Backup, port: number, logger: Logger):
   let openApi: Promise<object> | undefined;
   const http = createHttpServer(core, {
     listen,
-    routes: [...nativeRoutes, ...storeEndpoints],
+    // A write that would change nothing must fail too, or an import sent here by mistake would report success.
+    routes: [...nativeRoutes, ...storeEndpoints].map((route) =>
+      route.kind === "write" ? { ...route, handle: refuse } : route,
+    ),
     openapi: () => (openApi ??= ownWorkInTurns(openApiDocument(storeEndpoints))),
   });
   const { url } = await openPort("--port", listen, () => http.start());

@@ -110,7 +110,7 @@ export class FrozenMember implements RegistryMember {
 
 function ignore(): void {}
 
-function refuse(): Promise<never> {
+export function refuse(): Promise<never> {
   const message = "This address serves a backup, which is read-only. Send this request to the cluster.";
   return Promise.reject(new RollcallError("conflict", message));
 }
