@@ -9,6 +9,8 @@ import { parseBackupName } from "./scheduled-backups.ts";
 
 export const earlierBackupsEveryMs = 2_000;
 
+const clustersNamedMax = 5;
+
 interface Member {
   readonly id: string;
   readonly clusterId: string;
@@ -18,25 +20,32 @@ interface Member {
 export class EarlierBackups {
   readonly #dir: string;
   readonly #member: Member;
-  readonly #startedMs = Date.now();
-  /** Undefined until the folder was read. */
-  #newest: string | null | undefined;
+  readonly #joinedMs: number;
+  /** The last backup of each earlier cluster, the newest first. Null until the folder was read. */
+  #newest: readonly string[] | null = null;
 
-  constructor(dir: string, member: Member) {
+  /** `joinedMs`: when this member joined its cluster, or any later time. */
+  constructor(dir: string, member: Member, joinedMs: number) {
+    this.#joinedMs = joinedMs;
     this.#dir = dir;
     this.#member = member;
   }
 
   /** Reads the folder only while there may be something to report. Never rejects. */
   async look(): Promise<void> {
-    if (this.#newest === null || this.#isRestored) return;
+    if (this.#newest?.length === 0 || this.#isRestored) return;
     const names = await readdir(this.#dir).catch(() => null);
     if (names !== null) this.#newest = this.#newestAmong(names);
   }
 
   checks(): readonly ReadinessCheck[] {
-    if (this.#newest == null || this.#isRestored) return [];
-    return [earlierBackupsCheck(this.#member.id, join(this.#dir, this.#newest))];
+    if (!this.#newest?.length || this.#isRestored) return [];
+    return [
+      earlierBackupsCheck(
+        this.#member.id,
+        this.#newest.map((name) => join(this.#dir, name)),
+      ),
+    ];
   }
 
   /** The revision has leapt in the restores of all releases. */
@@ -44,17 +53,18 @@ export class EarlierBackups {
     return this.#member.registry.revision >= revisionLeap;
   }
 
-  #newestAmong(names: readonly string[]): string | null {
+  #newestAmong(names: readonly string[]): readonly string[] {
     const { id, clusterId } = this.#member;
     const all = names.flatMap((name) => parseBackupName(name) ?? []).toSorted((a, b) => a.atMs - b.atMs);
     const firstOwn = all.find(({ cluster }) => clusterId.startsWith(cluster));
-    const beganMs = Math.min(this.#startedMs, firstOwn?.atMs ?? Infinity);
+    const beganMs = Math.min(this.#joinedMs, firstOwn?.atMs ?? Infinity);
     // A cluster without this member, or one that still writes backups, only shares the folder.
     const earlier = [...Map.groupBy(all, ({ cluster }) => cluster).values()]
       .filter((files) => files.some(({ member }) => member === id))
       .filter((files) => files.every(({ atMs }) => atMs < beganMs))
-      .flat();
-    const newest = earlier.toSorted((a, b) => a.atMs - b.atMs).at(-1)?.name ?? null;
-    return names.includes(`${newest}.dismissed`) ? null : newest;
+      .map((files) => files.at(-1)!)
+      .toSorted((a, b) => b.atMs - a.atMs)
+      .map(({ name }) => name);
+    return names.includes(`${earlier[0]}.dismissed`) ? [] : earlier.slice(0, clustersNamedMax);
   }
 }

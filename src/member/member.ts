@@ -93,7 +93,7 @@ const folderCheckAtRestMs = 5_000;
 const founderListensMs = 4_000;
 
 const seedIsUnused =
-  "Its restored state is not used while that cluster runs. To finish the restore, stop the other members, and restore on each of them too";
+  "Its restored state is not used while that cluster runs. Add it to that cluster, unless you want to undo all writes since that state. For that, stop all members, and restore on each";
 
 const cannotContinue = "This member could not continue; its log says why.";
 
@@ -467,7 +467,9 @@ export class Member {
       return lastIndex <= 1 && !recovering && !membership.voters.includes(replica.id);
     };
     const look = (): void => {
-      if (lacksState()) return this.#core.setWaiting(["it waits for the state from the leader"]);
+      const [sender = "the leader"] = replica.status.membership.voters;
+      if (lacksState())
+        return this.#core.setWaiting([`it waits for the state from ${sender}, which must be running`]);
       stop();
       if (this.#stopping === null) this.#core.setMember(replica);
     };
@@ -514,7 +516,7 @@ export class Member {
     const backups = new ScheduledBackups({ dir, intervalMs, keep }, replica, this.#logger, this.#metrics);
     this.#core.every("scheduled backups", backupTickMs, () => backups.tick());
     this.#backups = backups;
-    const earlier = new EarlierBackups(dir, replica);
+    const earlier = new EarlierBackups(dir, replica, this.#storage.joinedAtMs());
     this.#core.every("search for earlier backups", earlierBackupsEveryMs, () => earlier.look());
     this.#earlierBackups = earlier;
     void earlier.look();

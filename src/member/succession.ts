@@ -55,6 +55,7 @@ export class Succession {
   #contactMs: number;
   #savedMs = -Infinity;
   #isSaving = false;
+  #hasRivals = false;
   #askedMs = -Infinity;
   #peers: readonly Peer[] = [];
 
@@ -175,7 +176,15 @@ export class Succession {
     this.#askedMs = performance.now();
     const judgement = judge(own, membership, this.#peers);
     if (judgement.kind === "stop") await this.#giveWay(own, judgement.for);
+    else this.#logRivals();
     return judgement.kind;
+  }
+
+  #logRivals(): void {
+    const rival = this.checks().find(({ code }) => code === "two_clusters");
+    if (rival !== undefined && !this.#hasRivals)
+      this.#logger.error({ reason: rival.detail }, "found another cluster");
+    this.#hasRivals = rival !== undefined;
   }
 
   async #ask(peers: readonly BootstrapPeer[], waitMs: number): Promise<readonly Peer[]> {
@@ -204,7 +213,12 @@ export class Succession {
     const listed = members.map(({ id }) => id);
     const foreign = foreignCluster(clusterId, listed, this.#peers);
     // Old members that have come back must not keep their successor from restarting.
-    const isSuccessor = !this.#isUnused && foreign === originOf(registry)?.clusterId;
+    const origin = originOf(registry);
+    const relatives = relativesOf(this.#own(), this.#peers).map((one) => one.clusterId);
+    const isSuccessor =
+      !this.#isUnused &&
+      origin !== null &&
+      [origin.clusterId, origin.lineage, ...relatives].includes(foreign ?? "");
     if (foreign === null || isSuccessor) return;
     throw new StartError(
       `The data folder ${data} belongs to cluster ${clusterId}, but the members listed with --members to cluster ${foreign}: correct one of the two.`,

@@ -17,7 +17,7 @@ import { openMemberStorage } from "../../src/cluster/storage/open-member.ts";
 import { rollcall } from "./commands.ts";
 import { servedMember } from "./served-member.ts";
 import { withIssuer } from "../serving/logins/harness.ts";
-import { restoration } from "../support/records.ts";
+import { restoring } from "../support/records.ts";
 
 const problem = z.strictObject({
   problem: z.string(),
@@ -75,7 +75,7 @@ const address = ["--host", "10.0.0.1", "--port", "80"];
 beforeAll(async () => {
   writeFileSync(at("instances.json"), '[{"service": "web", "id": "a2", "host": "h", "port": 1}]');
   const member = { id: "n1", peerUrl: "http://127.0.0.1:1", clientUrl: "http://127.0.0.1:2" };
-  await createCluster({ restoration, dir: at("n1"), member, records: [] });
+  await createCluster({ ...restoring, dir: at("n1"), member, records: [] });
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 

@@ -11,7 +11,11 @@ async function beside(names: readonly string[], revision = 5) {
   const dir = mkdtempSync(join(tmpdir(), "rollcall-earlier-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   for (const name of names) writeFileSync(join(dir, name), "");
-  const earlier = new EarlierBackups(dir, { id: "n-1", clusterId: "bbbbbbbb-1234", registry: { revision } });
+  const earlier = new EarlierBackups(
+    dir,
+    { id: "n-1", clusterId: "bbbbbbbb-1234", registry: { revision } },
+    Date.parse("2020-01-05"),
+  );
   await earlier.look();
   return { dir, earlier };
 }
@@ -26,8 +30,14 @@ test("a cluster that began empty names the newest backup of the earlier one, unt
   expect(earlier.checks()).toEqual([]);
 });
 
+test("after a second empty start, the backup with the data is still named", async () => {
+  const { earlier } = await beside([older, named("n-1-cccccccc", 2), own]);
+  expect(earlier.checks()[0]?.detail).toContain(older);
+});
+
 test.each([
   ["it has only its own backups", [own, "by-hand.backup", `${older}.unfinished`], 5],
+  ["the other cluster began after it", [named("n-1-aaaaaaaa", 6), named("n-1-bbbbbbbb", 7)], 5],
   ["it was restored", [older, own], 2 ** 40],
   ["the other cluster has other members", [newest, own], 5],
   ["the other cluster still writes backups", [older, own, named("n-1-aaaaaaaa", 4)], 5],

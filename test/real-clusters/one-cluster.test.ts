@@ -75,12 +75,15 @@ test("the same backup on every member gives one cluster of three voters, and no 
   expect((await rollcall("restore", backup, ...configOf(n1))).noted).toContain("in use by another process");
   await kill(...cluster.members);
   for (const member of [n1, ...cluster.members]) await succeeds("restore", backup, ...configOf(member));
+  const undoing = await rollcall("recover", "--alone", "--i-accept-data-loss", ...configOf(n1));
+  expect(undoing.noted).toContain(`already has the state of ${backup}`);
+  expect(await succeeds("inspect", n1.settings.dataFolder)).toContain(`restored from ${backup}`);
   start(...cluster.members);
   expect(await Promise.all(cluster.members.map(idsAt))).toEqual([["saved"], ["saved"], ["saved"]]);
   await cluster.ready();
   await cluster.sameState();
   await expect.poll(() => codesAt(n1)).toEqual([]);
-  const left = readdirSync(n1.settings.dataFolder).filter((name) => /restore|seed/.test(name));
+  const left = readdirSync(n1.settings.dataFolder).filter((name) => name.includes("restore"));
   expect(left).toHaveLength(1);
   expect(await succeeds("inspect", fileOf(n1, left[0]!))).toContain("2 instances");
   await kill(n1);
@@ -201,6 +204,10 @@ test("a mistaken restore on one machine stops nobody else, even after all have r
       });
   }
   await register(n3, "d");
+  await logs(n2, "found another cluster");
+  await kill(n1);
+  start(n1);
+  await register(n1, "e");
 });
 
 test("a staging copy with the same names disturbs nothing, even if it was made while the original was down", async () => {

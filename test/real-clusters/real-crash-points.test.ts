@@ -24,7 +24,7 @@ import { register } from "../support/commands.ts";
 import { needsPowerShim } from "../support/needs.ts";
 import { seededRandom } from "../support/random.ts";
 import { memberLimits, memberSteps, partsOf, type Step } from "../support/real-history.ts";
-import { changesOf, numberIn, recordOf, restoration } from "../support/records.ts";
+import { changesOf, numberIn, recordOf, restoring } from "../support/records.ts";
 
 const history = fileURLToPath(new URL("../support/real-history.ts", import.meta.url));
 
@@ -204,7 +204,7 @@ async function foundingFault(
   if (!fs.existsSync(dir)) {
     if (acknowledged.length > 0) return "it is gone";
     const member = { id: "m1", peerUrl: "http://peer", clientUrl: "http://client" };
-    await createCluster({ restoration, dir, member, records });
+    await createCluster({ ...restoring, dir, member, records });
   }
   const { damage, state } = await readSurvivor(dir);
   const left = fs.readdirSync(box).join(" ");
@@ -226,7 +226,7 @@ async function backupFault({ acknowledged, box }: Crash, bytes: Buffer): Promise
   const { size } = await readBackup(file);
   if (size.instances !== 300) return `it holds ${size.instances} instances`;
   const { instances } = await createCluster({
-    restoration,
+    ...restoring,
     dir: join(box, "restored"),
     member: { id: "m1", peerUrl: "http://peer", clientUrl: "http://client" },
     records: (await readBackup(file)).records,

@@ -224,6 +224,16 @@ test.each(
   },
 );
 
+test("1.3.0 does not begin empty in a folder that today's release has restored", async () => {
+  const { cluster } = await startRelease("1.3.0", { size: 1 });
+  const [member] = cluster.members as [MemberProcess];
+  await member.kill();
+  await command(today.program, "recover", "--i-accept-data-loss", "--data", member.settings.dataFolder);
+  member.start();
+  expect(await member.ended()).toMatchObject({ code: 1 });
+  expect(member.log).toContain("has not finished");
+});
+
 test.each(releaseNames)("a backup of the %s release is served and restored by today's", async (name) => {
   const earlier = unpacked.get(name)!;
   const { cluster, addressesOf } = await startRelease(name, { size: 1 });

@@ -16,7 +16,7 @@ import { createCluster, restoreAlone } from "../../src/cluster/storage/disaster/
 import { saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
 import { openMemberStorage, type OpenedStorage } from "../../src/cluster/storage/open-member.ts";
 import { baseAt, entriesFrom, membership } from "../cluster/storage/machine.ts";
-import { changesOf, recordOf, recordsIn, restoration } from "./records.ts";
+import { changesOf, recordOf, recordsIn, restoring } from "./records.ts";
 
 export const memberLimits = { segmentBytesMax: 2_000, watermarkLagEntries: 4 };
 export const received: SnapshotMeta = { id: "s", ...baseAt(60, 3) };
@@ -97,7 +97,7 @@ async function found(dir: string, recordsFile: string): Promise<void> {
   const texts = JSON.parse(fs.readFileSync(recordsFile, "utf8")) as [key: string, value: string][];
   const records = texts.map(([key, value]): StateRecord => [key, Buffer.from(value, "base64")]);
   const member = { id: "m1", peerUrl: "http://peer", clientUrl: "http://client" };
-  await createCluster({ restoration, dir, member, records });
+  await createCluster({ ...restoring, dir, member, records });
   fs.writeSync(1, "founded\n");
 }
 
@@ -105,7 +105,7 @@ async function found(dir: string, recordsFile: string): Promise<void> {
 async function replace(dir: string, recordsFile: string): Promise<void> {
   await found(dir, recordsFile);
   const member = { id: "m1", peerUrl: "http://peer", clientUrl: "http://client" };
-  await restoreAlone({ restoration, dir, member, records: [] });
+  await restoreAlone({ ...restoring, dir, member, records: [] });
   fs.writeSync(1, "replaced\n");
 }
 

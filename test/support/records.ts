@@ -55,3 +55,9 @@ export function contentsOf(records: Iterable<StateRecord>): ReadonlyMap<string, 
 
 /** For `createCluster`, on a machine whose clock is so far behind that revisions leap to the next multiple of 2^40. */
 export const restoration = { term: 1, savedAtMs: 0, nowMs: 0 };
+
+/** What a new cluster needs besides its folder and its records. */
+export const restoring = {
+  restoration,
+  seed: { clusterId: "c1", last: { term: 1, index: 1 }, isSurvivor: false, source: "a.backup" },
+};

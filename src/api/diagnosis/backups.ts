@@ -25,7 +25,9 @@ export function backupChecks(
 }
 
 /** For a cluster that began empty, although its folder for backups has those of an earlier one. */
-export function earlierBackupsCheck(id: string, newest: string): ReadinessCheck {
-  const detail = `this cluster began empty, but ${id} has backups of an earlier one. The newest is ${newest}`;
+export function earlierBackupsCheck(id: string, [newest, ...older]: readonly string[]): ReadinessCheck {
+  // After two empty starts, the newest backup is empty too.
+  const more = older.length === 0 ? "" : `. The clusters before that one have left ${older.join(", ")}`;
+  const detail = `this cluster began empty, but ${id} has backups of an earlier one. The newest is ${newest}${more}`;
   return { name: "earlier_backups", ok: true, detail, code: "earlier_backups", member: id };
 }

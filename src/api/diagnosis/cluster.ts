@@ -404,7 +404,7 @@ const adviceOn: Partial<Record<Code, string>> = {
   watches_low: `Look for a program that opens watches and never closes them: ${rollcall} clients. Or raise --watches-max.`,
   backup_overdue:
     "Check that its --backup-dir is writable and has free space. A member without a leader writes no backups. It retries by itself.",
-  earlier_backups: `If the data folders were lost, restore that file: ${rollcall} restore --help. If the empty start was intended, create an empty file beside it, with .dismissed added to its name.`,
+  earlier_backups: `If the data folders were lost, choose one file with ${rollcall} inspect, and restore it on every member. If the empty start was intended, create an empty file beside the newest, with .dismissed added to its name.`,
   member_replaced:
     "Stop it, move its data folder aside, and start it. Its log then says how to add it to this cluster.",
   file_lost: `Keep clean-up jobs out of the data folder: its *.log files hold data. Before any member restarts, make a backup: ${rollcall} backup FILE`,

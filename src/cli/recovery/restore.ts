@@ -1,5 +1,6 @@
 /** The work of `restore` and `recover`: choose the most recent source, and prepare a data folder with its state. */
 
+import { resolve } from "node:path";
 import type { Command } from "commander";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -16,7 +17,7 @@ import { wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { Progress } from "../output/progress.ts";
-import { ownData, printSources, readSources, rowOf, type Source } from "./sources.ts";
+import { dataOf, ownSource, printSources, readSources, rowOf, type Source } from "./sources.ts";
 import { orFailure } from "./storage-failures.ts";
 import { addTargetOptions, targetOf, type Target } from "./target.ts";
 
@@ -56,7 +57,7 @@ async function restore(
   // A look at the sources needs no target. Otherwise wrong options are reported before the long reading.
   const target = isRestore || iAcceptDataLoss ? targetOf(command) : null;
   const sources = await readSources(
-    paths.length > 0 ? paths : [ownData((target ?? targetOf(command)).dir)],
+    paths.length > 0 ? paths : [ownSource((target ?? targetOf(command)).dir)],
     skipEntry,
   );
   const best = mostKnowing(sources);
@@ -80,7 +81,9 @@ async function restore(
   const { instances, keptIn, tokens } = restored;
   const lines = [
     `${isRestore ? "Restored" : "Recovered from"} ${best.dir}. It has ${counted(instances, "instance")}, and is the state of ${timeAndAge(best.writtenAtMs)}.`,
-    ...(keptIn === undefined ? [] : [`The member's old data is kept in ${keptIn}.`]),
+    keptIn === undefined
+      ? `The data folder is ${resolve(target.dir)}. It had no data.`
+      : `The member's old data is kept in ${resolve(keptIn)}.`,
     nextStepInWords(target),
     "",
     lossesInWords + tokensInWords(tokens),
@@ -90,12 +93,13 @@ async function restore(
 
 async function write(target: Target, source: Source, isSurvivor: boolean): Promise<RestoredState> {
   const { clusterId, last, writtenAtMs: savedAtMs } = source;
+  const isOwn = !source.isBackup && resolve(source.dir) === resolve(dataOf(target.dir));
   const records = await source.records();
   const progress = new Progress("Writing");
   const state = {
     dir: target.dir,
     records,
-    seed: { clusterId, last, isSurvivor },
+    seed: { clusterId, last, isSurvivor, source: isOwn ? null : resolve(source.dir) },
     restoration: { term: last.term, savedAtMs, nowMs: Date.now() },
     onWritten: (count: number) => progress.report(`${count} of ${records.length} records`),
   };

@@ -6,7 +6,7 @@ import { timeAndAge } from "../../cluster/storage/disaster/age.ts";
 import { readBackup, verifyBackup, type Backup } from "../../cluster/storage/disaster/backup-file.ts";
 import { readSurvivor, type Survivor } from "../../cluster/storage/disaster/survivors.ts";
 import { StorageRefusal } from "../../cluster/storage/refusal.ts";
-import { hasData, hasSeedToFinish, seedIn } from "../../cluster/storage/seed.ts";
+import { hasData, hasSeedToFinish, seedIn, setAsideIn } from "../../cluster/storage/seed.ts";
 import { asText, forPeople, print, type Column } from "../output/output.ts";
 import { whileReading } from "../output/progress.ts";
 
@@ -15,18 +15,30 @@ export interface Source extends Omit<Survivor, "records"> {
   readonly records: () => Promise<Backup["records"]>;
 }
 
-/** Where the member's own data is. An earlier run has moved it, and a second run must find it again. */
-export function ownData(dir: string): string {
+/** For `recover` without sources. It must not undo an earlier command that chose another source. */
+export function ownSource(dir: string): string {
+  const source = seedIn(dir)?.source ?? null;
+  if (source !== null)
+    throw new StorageRefusal(
+      `${dir} already has the state of ${source}, and waits for its start: name the source that you want, that one or ${dir}`,
+    );
+  if (existsSync(dir) && hasData(dataOf(dir))) return dir;
+  const setAside = existsSync(dir) ? setAsideIn(dir) : null;
+  const advice =
+    setAside === null
+      ? "run this at the members that still have their disks"
+      : `an earlier restore has moved it, so name ${setAside} as the source`;
+  throw new StorageRefusal(`${dir} has no data to recover: ${advice}`);
+}
+
+/** An earlier run may have moved a member's data, and a second run must find it again. */
+export function dataOf(dir: string): string {
   if (hasSeedToFinish(dir))
     throw new StorageRefusal(
       `a restore into ${dir} was interrupted at its last step: start the member, which completes it`,
     );
   const keptIn = seedIn(dir)?.keptIn;
-  if (keptIn != null) return join(dir, keptIn);
-  if (existsSync(dir) && hasData(dir)) return dir;
-  throw new StorageRefusal(
-    `${dir} has no data to recover: run this at the members that still have their disks`,
-  );
+  return keptIn == null ? dir : join(dir, keptIn);
 }
 
 /** One after the other, because reading locks a folder, and it may have been named twice. */
@@ -37,7 +49,7 @@ export async function readSources(
   const sources: Source[] = [];
   for (const path of paths) {
     if (statSync(path).isDirectory()) {
-      const survivor = await readSurvivor(path, skipped);
+      const survivor = await readSurvivor(dataOf(path), skipped);
       sources.push({ ...survivor, isBackup: false, records: () => Promise.resolve(survivor.records()!) });
     } else sources.push(await backupSource(path, paths.length === 1));
   }

@@ -1,7 +1,7 @@
 /** Opens the data folder of a member on a real disk. The rest of the process uses it through promises. */
 
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
+import { statSync } from "node:fs";
 import { access } from "node:fs/promises";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
@@ -19,11 +19,10 @@ import { StorageRefusal } from "./refusal.ts";
 import {
   claimSeed,
   finishSeed,
-  hasSeed,
-  hasSeedToFinish,
+  mustHaveNoBrokenRestore,
   seedIn,
+  setAsideIn,
   settleSeed,
-  unfinishedRestore,
   type StoredSeed,
 } from "./seed.ts";
 import { LevelStores } from "./snapshot/level-stores.ts";
@@ -47,11 +46,7 @@ export interface OpenMemberOptions {
 export async function openMemberStorage(options: OpenMemberOptions): Promise<OpenedStorage> {
   const { dir, memberId, disk, clock, scheduler, limits } = options;
   const startedMs = performance.now();
-  const unfinished = join(dir, unfinishedRestore);
-  if (existsSync(unfinished) && !hasSeedToFinish(dir))
-    throw new StorageRefusal(
-      `a restore into ${dir} has not finished: restore again, or delete ${unfinished} to give it up`,
-    );
+  mustHaveNoBrokenRestore(dir);
   await makeDurablePath(dir);
   const lock = await lockFolder(dir);
   try {
@@ -82,7 +77,7 @@ async function withSettledSeed(
   storage: Storage,
 ): Promise<Storage> {
   const { clusterId } = storage.identity;
-  if (clusterId === null || !hasSeed(dir)) return storage;
+  if (clusterId === null || seedIn(dir) === null) return storage;
   await promiseOf(storage.close());
   await settleSeed(dir, clusterId);
   return promiseOf(openStorage(environment));
@@ -134,8 +129,11 @@ export class OpenedStorage {
   }
 
   /** For the first start (`replica/bootstrap/`). */
-  read(): Pick<Identity, "incarnation" | "clusterId" | "promisedClusterId"> & Pick<OpenedStorage, "seed"> {
-    return { ...this.#storage.identity, seed: this.seed };
+  read(): Pick<Identity, "incarnation" | "clusterId" | "promisedClusterId"> & {
+    seed: StoredSeed | null;
+    setAside: string | null;
+  } {
+    return { ...this.#storage.identity, seed: this.seed, setAside: setAsideIn(this.#dir) };
   }
 
   /** Resolves once the promise survives a power loss. */
@@ -194,6 +192,11 @@ export class OpenedStorage {
       () => false,
       ({ code }: NodeJS.ErrnoException) => code === "ENOENT",
     );
+  }
+
+  /** When the member joined its cluster, ms since 1970. For a folder that was copied or repaired, it is a later time. */
+  joinedAtMs(): number {
+    return statSync(join(this.#dir, identityPath), { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
   }
 
   /** Frees the memory of `recovered`, once the member has taken its contents. */

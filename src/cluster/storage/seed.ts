@@ -1,5 +1,5 @@
 /**
- * The seed: a restored state that waits in `seed/` of a data folder for the member's first start. The member that creates
+ * The seed: a restored state that waits in a data folder for the member's first start. The member that creates
  * the cluster makes its seed its first snapshot. The others delete theirs, and get the state from the leader.
  */
 
@@ -16,18 +16,24 @@ import type { RecordStore } from "./snapshot/record-store.ts";
 import { encodeSummary, summaryKey } from "./snapshot/summary.ts";
 import { type DiskSteps, promiseOf, wait } from "./steps.ts";
 
-/** A restore writes into this subfolder. A member refuses to start while an incomplete one is there. */
-export const unfinishedRestore = "restore.unfinished";
-
-const seedFolder = "seed";
+/** The subfolder of a seed. Releases before 1.4 refuse to start beside this name, and would otherwise begin empty. */
+export const seedFolder = "restore.unfinished";
+/** The same subfolder while it is written, and while it is deleted. */
+const [newSeed, usedSeed] = ["restore.tmp", "restore.used"];
 const descriptionName = "seed.json";
+const keptPrefix = "before-restore.";
 const storeName = "state.1";
 
 /** The files with a member's data. An operator may keep others in the folder, such as backups. */
 const dataNames = /^(?:watermark|wal|state\.\d+|wrong-state\.(?:\d+|json))(?:\.tmp)?$/;
 const otherNames = ["identity.json", "last-contact", "replaced.json"];
 
-export interface StoredSeed extends Seed {
+export interface NewSeed extends Seed {
+  /** The backup or folder that it was made from; null for the member's own data. */
+  readonly source: string | null;
+}
+
+export interface StoredSeed extends NewSeed {
   /** The subfolder with the member's earlier data; null if it had none. */
   readonly keptIn: string | null;
 }
@@ -36,28 +42,35 @@ export function hasData(dir: string): boolean {
   return fs.readdirSync(dir).some((name) => dataNames.test(name));
 }
 
+/** The newest folder into which a restore has moved this member's data. */
+export function setAsideIn(dir: string): string | null {
+  const name = fs
+    .readdirSync(dir)
+    .toSorted()
+    .findLast((one) => one.startsWith(keptPrefix));
+  return name === undefined ? null : join(dir, name);
+}
+
 /** Whether a restore may have written this file or subfolder of a data folder. */
 export function isOwnFile(name: string): boolean {
-  const names = [...otherNames, "lock", seedFolder, unfinishedRestore];
-  return dataNames.test(name) || names.includes(name) || name.startsWith("before-restore.");
+  const names = [...otherNames, "lock", seedFolder, newSeed];
+  return dataNames.test(name) || names.includes(name) || name.startsWith(keptPrefix);
 }
 
-/** Throws StorageRefusal if the seed is damaged. */
 export function seedIn(dir: string): StoredSeed | null {
-  return fs.existsSync(join(dir, seedFolder)) ? readDescription(join(dir, seedFolder)) : null;
+  return descriptionIn(join(dir, seedFolder));
 }
 
-function readDescription(folder: string): StoredSeed {
+/** It is written last. So without it, the seed is incomplete. */
+function descriptionIn(folder: string): StoredSeed | null {
+  const path = join(folder, descriptionName);
+  if (!fs.existsSync(path)) return null;
+  const text = fs.readFileSync(path, "utf8");
   try {
-    return JSON.parse(fs.readFileSync(join(folder, descriptionName), "utf8")) as StoredSeed;
-  } catch (error) {
-    throw damaged(folder, error);
+    return JSON.parse(text) as StoredSeed;
+  } catch {
+    return null;
   }
-}
-
-function damaged(folder: string, cause: unknown): StorageRefusal {
-  const message = `the restored state in ${folder} cannot be used (${(cause as Error).message}): delete that folder, and restore again`;
-  return new StorageRefusal(message, { cause });
 }
 
 /**
@@ -66,13 +79,13 @@ function damaged(folder: string, cause: unknown): StorageRefusal {
  */
 export async function writeSeed(
   dir: string,
-  seed: Seed,
+  seed: NewSeed,
   fill: (store: RecordStore) => DiskSteps,
 ): Promise<StoredSeed> {
   await finishSeed(dir);
   const time = new Date().toISOString().replaceAll(/[-:]/g, "");
-  const stored = { ...seed, keptIn: hasData(dir) ? `before-restore.${time}` : (seedIn(dir)?.keptIn ?? null) };
-  const unfinished = join(dir, unfinishedRestore);
+  const stored = { ...seed, keptIn: hasData(dir) ? keptPrefix + time : (seedIn(dir)?.keptIn ?? null) };
+  const unfinished = join(dir, newSeed);
   fs.rmSync(unfinished, { recursive: true, force: true });
   await makeDurableFolder(unfinished);
   try {
@@ -91,15 +104,16 @@ export async function writeSeed(
 
 /** Whether a restore has written all of its seed, and was interrupted while it moved the files. */
 export function hasSeedToFinish(dir: string): boolean {
-  return fs.existsSync(join(dir, unfinishedRestore, descriptionName));
+  return descriptionIn(join(dir, newSeed)) !== null;
 }
 
 /** Puts a seed that was written completely in the place of the member's data. The caller holds the folder's lock. */
 export async function finishSeed(dir: string): Promise<void> {
+  fs.rmSync(join(dir, usedSeed), { recursive: true, force: true });
   if (!hasSeedToFinish(dir)) return;
-  const unfinished = join(dir, unfinishedRestore);
+  const unfinished = join(dir, newSeed);
   await syncPath(unfinished);
-  const { keptIn } = readDescription(unfinished);
+  const { keptIn } = descriptionIn(unfinished)!;
   const names = fs.readdirSync(dir);
   const data = names.filter((name) => dataNames.test(name));
   const others = names.filter((name) => otherNames.includes(name));
@@ -131,12 +145,19 @@ export async function claimSeed(dir: string, owner: Owner, membership: Membershi
     const claimed = encodeSummary({ ...summary, owner, base, isReceived: true });
     yield* wait((done) => store.write({ puts: [[summaryKey, claimed]], deletes: [] }, true, done));
   }).catch((error: unknown) => {
-    throw damaged(folder, error);
+    const message = `the restored state in ${folder} cannot be used (${(error as Error).message}): stop the member, and restore again`;
+    throw new StorageRefusal(message, { cause: error });
   });
 }
 
-export function hasSeed(dir: string): boolean {
-  return fs.existsSync(join(dir, seedFolder));
+/** Throws StorageRefusal if a restore has failed or was interrupted, because the member could create an empty cluster. */
+export function mustHaveNoBrokenRestore(dir: string): void {
+  if (hasSeedToFinish(dir)) return;
+  for (const folder of [join(dir, newSeed), join(dir, seedFolder)])
+    if (fs.existsSync(folder) && descriptionIn(folder) === null)
+      throw new StorageRefusal(
+        `a restore into ${dir} has not finished: restore again, or delete ${folder} to give it up`,
+      );
 }
 
 /**
@@ -145,18 +166,14 @@ export function hasSeed(dir: string): boolean {
  */
 export async function settleSeed(dir: string, clusterId: string): Promise<void> {
   const folder = join(dir, seedFolder);
-  // The description goes first, so that a half-deleted store is never opened.
-  if (fs.existsSync(join(folder, descriptionName))) {
-    if ((await withStore(folder, claimedCluster)) === clusterId) {
-      const number = (new LevelStores(dir).list().at(-1) ?? 0) + 1;
-      fs.renameSync(join(folder, storeName), join(dir, `state.${number}`));
-      await syncPath(dir);
-    }
-    fs.rmSync(join(folder, descriptionName));
-    await syncPath(folder);
+  if ((await withStore(folder, claimedCluster)) === clusterId) {
+    const number = (new LevelStores(dir).list().at(-1) ?? 0) + 1;
+    fs.renameSync(join(folder, storeName), join(dir, `state.${number}`));
+    await syncPath(dir);
   }
-  fs.rmSync(folder, { recursive: true });
+  fs.renameSync(folder, join(dir, usedSeed));
   await syncPath(dir);
+  fs.rmSync(join(dir, usedSeed), { recursive: true });
 }
 
 function* claimedCluster(store: RecordStore): DiskSteps<string | undefined> {

@@ -185,7 +185,8 @@ export class PeerServer {
     }
     const identity = self();
     const { id: from, clusterId, toIncarnation: incarnation } = asker;
-    if (clusterId !== null && clusterId !== identity.clusterId && asker.toId === identity.id)
+    const isForeign = clusterId !== null && clusterId !== identity.clusterId;
+    if (isForeign && asker.toId === identity.id)
       this.#options.onForeignCall({ from, clusterId, incarnation });
     const exchange = new PeerExchange({ request, response, url }, asker, identity, authenticator);
     const knownIncarnation = route.sameCluster ? this.#options.knownIncarnation(asker.id) : null;
@@ -194,7 +195,8 @@ export class PeerServer {
       this.#report(asker, refusal);
       return exchange.refuse(refusal);
     }
-    for (const name of [asker.id, address]) problems.clear(name, "its requests");
+    // Another cluster may ask who this member is, and is still refused everywhere else.
+    if (!isForeign) for (const name of [asker.id, address]) problems.clear(name, "its requests");
     route.handle(exchange);
   }
 

@@ -244,3 +244,25 @@ test("a member joins a restored cluster as a learner, so that it cannot be elect
     first: { voters: ["n3"], learners: ["n1", "n2"] },
   });
 });
+
+test("no empty cluster begins beside data that a restore has set aside, but a restored one does", () => {
+  const own = { setAside: "/data/before-restore.1" };
+  expect(nextStep(round(own, [{}, {}])).kind).toBe("wait");
+  expect(nextStep(round({ ...own, seed: backup }, [{ seed: null }, { seed: null }])).kind).toBe("ask");
+  const asked = { clusterId: "c", founder: { id: "n1", incarnation: "n1-a" }, replaces: null, members: list };
+  expect(refusal({ ...identity("n2"), ...own }, list, asked)).toContain("restore again");
+  expect(refusal({ ...identity("n2"), ...own }, list, { ...asked, seed: backup })).toBeNull();
+});
+
+test("a restored member names the machine that was forgotten, unless the old cluster works", () => {
+  const beside = (phase: "idle" | "working") => {
+    const standing = { phase, lineage: "old", restoredAgoMs: null, idleMs: 0 };
+    const old = { clusterId: "old", membership: membershipOf("n1-b", "n2-b", "n3-a"), standing };
+    return nextStep(round({ seed: backup }, [{}, old]));
+  };
+  expect(beside("idle")).toEqual({
+    kind: "wait",
+    why: "the restore is incomplete: stop n3, and restore there too",
+  });
+  expect(beside("working").kind).toBe("wiped");
+});

@@ -19,7 +19,7 @@ import { mostKnowing, readSurvivor } from "../../../src/cluster/storage/disaster
 import { register } from "../../support/commands.ts";
 import { seededRandom } from "../../support/random.ts";
 import { membership } from "./machine.ts";
-import { restoration } from "../../support/records.ts";
+import { restoring } from "../../support/records.ts";
 
 let root = "";
 const member = { id: "m1", peerUrl: "http://peer", clientUrl: "http://client" };
@@ -105,7 +105,7 @@ test("a restored backup is a new cluster with the same instances and a much high
   expect(header).toMatchObject({ clusterId: "c1", member: "n1" });
   const before = Machine.load(records);
   const dir = join(root, "restored");
-  const founded = await createCluster({ restoration, dir, member, records });
+  const founded = await createCluster({ ...restoring, dir, member, records });
   expect(founded).toMatchObject({ instances: 30, revisionBefore: before.revision, revision: 2 ** 40 });
   expect(founded.clusterId).not.toBe("c1");
 
@@ -121,7 +121,7 @@ test("a restored backup is a new cluster with the same instances and a much high
   // A second restore leaps again.
   const again = await readSurvivor(dir);
   const second = await createCluster({
-    restoration,
+    ...restoring,
     dir: join(root, "again"),
     member,
     records: must(again.records(), "a state"),
@@ -134,7 +134,7 @@ test("a restore into a folder with data is refused", async () => {
   await storage.close();
   const dir = join(root, "n1");
   const before = fs.readdirSync(dir);
-  await expect(createCluster({ restoration, dir, member, records: [] })).rejects.toThrow(/is not empty/);
+  await expect(createCluster({ ...restoring, dir, member, records: [] })).rejects.toThrow(/is not empty/);
   expect(fs.readdirSync(dir)).toEqual(before);
 });
 
@@ -146,12 +146,12 @@ test("a restore takes a new volume with lost+found, and no member starts on an i
   const onWritten = (): never => {
     throw new Error("interrupted");
   };
-  await expect(createCluster({ restoration, dir, member, records, onWritten })).rejects.toThrow(
+  await expect(createCluster({ ...restoring, dir, member, records, onWritten })).rejects.toThrow(
     "interrupted",
   );
   await expect(openMemberStorage({ dir, memberId: "m1" })).rejects.toThrow("restore again");
 
-  await createCluster({ restoration, dir, member, records });
+  await createCluster({ ...restoring, dir, member, records });
   expect((await registryIn(dir)).instanceCount).toBe(3);
   expect(fs.readdirSync(dir)).toContain("lost+found");
 });
@@ -163,7 +163,7 @@ test("after a restore that failed, a member starts with its old data, and not at
     throw new Error("no space");
   };
   for (const name of ["n1", "new"])
-    await expect(restoreSeed({ restoration, dir: join(root, name), records, onWritten })).rejects.toThrow(
+    await expect(restoreSeed({ ...restoring, dir: join(root, name), records, onWritten })).rejects.toThrow(
       "no space",
     );
   const storage = await openMemberStorage({ dir: join(root, "n1"), memberId: "n1" });
@@ -176,12 +176,31 @@ test("after a restore that failed, a member starts with its old data, and not at
 
 test("a seed that has lost its records creates no cluster", async () => {
   const dir = join(root, "seeded");
-  await restoreSeed({ restoration, dir, records: [] });
-  for (const file of fs.globSync(`${dir}/seed/*/*.log`)) fs.rmSync(file);
+  await restoreSeed({ ...restoring, dir, records: [] });
+  for (const file of fs.globSync(`${dir}/restore.unfinished/*/*.log`)) fs.rmSync(file);
   const storage = await openMemberStorage({ dir, memberId: "n1" });
   await expect(storage.create("c2", membership)).rejects.toThrow("restore again");
   await storage.close();
   expect(storage.identity.clusterId).toBeNull();
+});
+
+test("a member that never received the restored state offers no empty one", async () => {
+  const dir = join(root, "waiting");
+  const storage = await openMemberStorage({ dir, memberId: "n1" });
+  const members = [...membership.members, { ...member, incarnation: "a" }].toSorted((a, b) =>
+    a.id.localeCompare(b.id),
+  );
+  await storage.join("c2", { members, voters: ["m1"], outgoing: [], learners: membership.voters });
+  await storage.close();
+  expect(await readSurvivor(dir)).toMatchObject({
+    state: null,
+    damage: [expect.stringContaining("never received")],
+  });
+});
+
+test("a restore into the folder above a data folder is refused", async () => {
+  await (await aMember("n1", { count: 3, snapshotAt: 4 })).close();
+  await expect(restoreSeed({ ...restoring, dir: root, records: [] })).rejects.toThrow("not a data folder");
 });
 
 test("a damaged, shortened or edited backup is refused, wherever the damage is", async () => {
@@ -223,7 +242,12 @@ test("a new cluster begins with the state and the log of the survivor that has m
     { last: { term: 3, index: 11 }, appliedIndex: 11, state: { instances: 10, revision: 10 }, damage: [] },
   ]);
   const dir = join(root, "new");
-  const founded = await createCluster({ restoration, dir, member, records: must(best.records(), "a state") });
+  const founded = await createCluster({
+    ...restoring,
+    dir,
+    member,
+    records: must(best.records(), "a state"),
+  });
   expect(founded).toMatchObject({ instances: 12, revisionBefore: 12, revision: 2 ** 40 });
   expect((await registryIn(dir)).instanceCount).toBe(12);
   // The existing data is unchanged.

@@ -41,6 +41,8 @@ export interface OwnIdentity {
   readonly clusterId: string | null;
   readonly promisedClusterId: string | null;
   readonly seed?: Seed | null;
+  /** A folder with data that a restore has set aside. Beside it, an empty cluster is never what the operator wants. */
+  readonly setAside?: string | null;
 }
 
 /** The response of one member. */
@@ -148,13 +150,18 @@ function obstacle(listed: readonly OwnIdentity[], others: readonly BootstrapIden
   const seeds = listed.flatMap(({ memberId, seed }) =>
     seed == null ? [] : `${memberId} at entry ${seed.last.index} of cluster ${seed.clusterId}`,
   );
-  if (seeds.length === 0) return null;
+  if (seeds.length === 0) return listed.map(whyNotEmpty).find((why) => why !== null) ?? null;
   const older = others.find(({ seed }) => seed === undefined);
   if (older !== undefined)
     return `${older.memberId} runs a release that cannot begin with a restored state: upgrade it`;
   return founderAmong(listed) === undefined
     ? `the members have restored different states (${seeds.join(", ")}): restore the same backup on each`
     : null;
+}
+
+function whyNotEmpty({ memberId, setAside }: OwnIdentity): string | null {
+  if (setAside == null) return null;
+  return `a restore has moved the data of ${memberId} to ${setAside}, but no member has a restored state: stop ${memberId}, and restore again. To begin empty, move that folder away`;
 }
 
 /** This member is the founder, and all listed members responded and are new. */
@@ -205,6 +212,11 @@ function joinRunning(own: OwnIdentity, running: readonly BootstrapIdentity[]): S
   const response = informed.find((one) => entryOf(one)?.incarnation === own.incarnation);
   if (response !== undefined) return join(own, response);
   const [first] = informed;
+  // An old cluster without a leader could not take this member back.
+  if (running.every((one) => one.clusterId === own.seed?.clusterId && one.standing?.phase === "idle")) {
+    const old = running.map(({ memberId }) => memberId).join(" and ");
+    return { kind: "wait", why: `the restore is incomplete: stop ${old}, and restore there too` };
+  }
   if (first === undefined) return { kind: "wait", why: "the members of the cluster are still starting" };
   return { kind: informed.some(entryOf) ? "wiped" : "notMember", response: first };
 }
@@ -249,5 +261,5 @@ export function refusal(
   if (own.promisedClusterId !== question.replaces) {
     return `${own.memberId} has promised to join another cluster since it was asked`;
   }
-  return null;
+  return question.seed === undefined ? whyNotEmpty(own) : null;
 }

@@ -37,6 +37,7 @@ export interface BootstrapStore {
     readonly clusterId: string | null;
     readonly promisedClusterId: string | null;
     readonly seed: Seed | null;
+    readonly setAside?: string | null;
   };
   savePromise(clusterId: string): Promise<void>;
   /** Makes this member part of the cluster. `first`: the first log entry; null for an empty log. */

@@ -16,6 +16,7 @@ import { ageOfBackup, type ReadOptions, verifyBackup } from "./backup-file.ts";
 import { type IdentityReading, storageFormat } from "../identity.ts";
 import type { Recovery } from "../recovery.ts";
 import { StorageRefusal } from "../refusal.ts";
+import { seedIn } from "../seed.ts";
 import type { SnapshotSearch } from "../snapshot/read-snapshot.ts";
 import { segmentPath } from "../wal/format.ts";
 import { nameOf } from "../wal/log-shape.ts";
@@ -39,6 +40,13 @@ export async function inspectFolder({
 }: InspectOptions): Promise<string[]> {
   if (!fs.existsSync(dir)) return [`${dir}: there is no such folder`];
   if (fs.readdirSync(dir).length === 0) return [`${dir}: empty; a member that starts here is a new one`];
+  const seed = seedIn(dir);
+  if (seed !== null)
+    return [
+      `restored from ${seed.source ?? "its own data"}: cluster ${seed.clusterId} at ${nameOf(seed.last)}`,
+      ...(seed.keptIn === null ? [] : [`its earlier data: ${join(dir, seed.keptIn)}`]),
+      "the next start creates a new cluster with the other listed members",
+    ];
   const folder = await readFolder(dir);
   const { identity, watermark, scan, search } = folder;
   const isEmpty = !watermark.exists && scan.segments.length === 0 && search.snapshot === null;

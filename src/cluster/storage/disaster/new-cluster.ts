@@ -9,7 +9,6 @@ import * as fs from "node:fs/promises";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { Member, Membership } from "../../raft/types.ts";
-import type { Seed } from "../../replica/bootstrap/bootstrap-port.ts";
 import { recordOrigin } from "../../../state/machine/origin.ts";
 import type { StateRecord } from "../../../state/common/record-format.ts";
 import { Machine } from "../../../state/machine/machine.ts";
@@ -19,7 +18,7 @@ import { lockFolder } from "../disk/folder-lock.ts";
 import { emptyBase } from "../log-base.ts";
 import { openMemberStorage } from "../open-member.ts";
 import { StorageRefusal } from "../refusal.ts";
-import { unfinishedRestore, writeSeed } from "../seed.ts";
+import { isOwnFile, seedFolder, writeSeed, type NewSeed } from "../seed.ts";
 import type { RecordStore } from "../snapshot/record-store.ts";
 import { encodeSummary, summaryKey } from "../snapshot/summary.ts";
 import { type DiskSteps, wait } from "../steps.ts";
@@ -27,15 +26,11 @@ import { type DiskSteps, wait } from "../steps.ts";
 /** How much is written at once. */
 const batchBytes = 4 * 1024 * 1024;
 
-/** For records whose cluster does not matter, because the new one is only a copy to look at. */
-const ofNoCluster: Seed = { clusterId: "", last: emptyBase.last, isSurvivor: false };
-
 interface StateToRestore {
   readonly dir: string;
   readonly records: readonly StateRecord[];
   readonly restoration: Restoration;
-  /** Where the records come from. Without it, the new cluster replaces no other. */
-  readonly seed?: Seed;
+  readonly seed: NewSeed;
   /** Called after each batch with the number of records written so far. */
   readonly onWritten?: ((count: number) => void) | undefined;
 }
@@ -61,16 +56,15 @@ export interface CreatedCluster extends RestoredState {
 /** Leaves the state as a seed for the member's next start. Throws StorageRefusal while a member uses the folder. */
 export async function restoreSeed(state: StateToRestore): Promise<RestoredState> {
   const { dir, records, restoration, seed } = state;
+  mustBeDataFolder(dir);
   const registry = loaded(records);
   const revisionBefore = registry.revision;
-  if (seed !== undefined) recordOrigin(registry, seed.clusterId, restoration.nowMs);
+  recordOrigin(registry, seed.clusterId, restoration.nowMs);
   continueAfterRestore(registry, restoration);
   await makeDurablePath(dir);
   const lock = await lockFolder(dir);
   try {
-    const { keptIn } = await writeSeed(dir, seed ?? ofNoCluster, (store) =>
-      writeRecords(store, registry, state),
-    );
+    const { keptIn } = await writeSeed(dir, seed, (store) => writeRecords(store, registry, state));
     return {
       revisionBefore,
       revision: registry.revision,
@@ -81,6 +75,16 @@ export async function restoreSeed(state: StateToRestore): Promise<RestoredState>
   } finally {
     await lock.release();
   }
+}
+
+/** After a restore into the folder above, the member would start with its old data. */
+function mustBeDataFolder(dir: string): void {
+  if (!existsSync(dir) || readdirSync(dir).some(isOwnFile)) return;
+  const below = readdirSync(dir).find((name) => existsSync(join(dir, name, "identity.json")));
+  if (below !== undefined)
+    throw new StorageRefusal(
+      `${dir} is not a data folder, but ${join(dir, below)} is one: name that, or move it out of ${dir}`,
+    );
 }
 
 function loaded(records: readonly StateRecord[]): Machine {
@@ -112,7 +116,7 @@ export async function restoreAlone({ member, ...state }: NewCluster): Promise<Cr
 export async function createCluster({ dir, ...cluster }: NewCluster): Promise<CreatedCluster> {
   mustBeEmpty(dir);
   const isInPlace = isVolume(dir);
-  const unfinished = isInPlace ? join(dir, unfinishedRestore) : `${resolve(dir)}.unfinished`;
+  const unfinished = isInPlace ? join(dir, seedFolder) : `${resolve(dir)}.unfinished`;
   await fs.rm(unfinished, { recursive: true, force: true });
   const created = await restoreAlone({ ...cluster, dir: unfinished });
   await (isInPlace ? moveFiles(unfinished, dir) : replaceFolder(unfinished, dir));
@@ -120,10 +124,7 @@ export async function createCluster({ dir, ...cluster }: NewCluster): Promise<Cr
 }
 
 function mustBeEmpty(dir: string): void {
-  if (
-    !existsSync(dir) ||
-    readdirSync(dir).every((name) => name === "lost+found" || name === unfinishedRestore)
-  )
+  if (!existsSync(dir) || readdirSync(dir).every((name) => name === "lost+found" || name === seedFolder))
     return;
   throw new StorageRefusal(
     `${dir} is not empty, and a restore never overwrites data: name a folder that does not exist yet`,

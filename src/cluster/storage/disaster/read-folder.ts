@@ -164,6 +164,10 @@ export function replayedState(
     return "there is no state snapshot, and the log does not reach back to its beginning";
   if (recovery.recovering !== null && base.last.index === 0 && entries.length === 0)
     return "it has lost its state, and has not received it again";
+  // Only the first entry of a restored cluster has learners.
+  const [first] = entries;
+  if (first?.index === 1 && first.kind === "membership" && first.membership.learners.length > 0)
+    return "it has joined a restored cluster, and never received the state. Any earlier data is in before-restore.*";
   const unapplied = entries.filter(({ index }) => index > (snapshot?.summary.base.last.index ?? 0));
   let what = "what the folder holds";
   try {

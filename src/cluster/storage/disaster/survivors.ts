@@ -12,6 +12,7 @@ import { findOwner, type Owner } from "../identity.ts";
 import { StorageRefusal } from "../refusal.ts";
 import { watermarkPath } from "../watermark.ts";
 import { hasWrongState, keptInWords, keptStateIn, wrongStateInWords } from "../wrong-state.ts";
+import { timeAndAge } from "./age.ts";
 import { type FolderContents, readFolder, replayedState, type StateSize, timeOf } from "./read-folder.ts";
 
 export interface Survivor {
@@ -87,8 +88,12 @@ export async function readSurvivor(dir: string, skipped: readonly Index[] = []):
 export function mostKnowing<One extends Omit<Survivor, "records">>(survivors: readonly One[]): One | null {
   const clusters = new Set(survivors.map(({ clusterId }) => clusterId));
   if (clusters.size > 1) {
-    const list = survivors.map(({ dir, clusterId }) => `${dir} of ${clusterId}`).join(", ");
-    throw new StorageRefusal(`the folders are not of one cluster: ${list}`);
+    const list = survivors
+      .map(({ dir, clusterId, writtenAtMs }) => `${dir} of ${clusterId}, from ${timeAndAge(writtenAtMs)}`)
+      .join("; ");
+    throw new StorageRefusal(
+      `the sources are not of one cluster: ${list}. Name only those of the cluster that you want`,
+    );
   }
   const ordered = survivors
     .filter(({ state, isWrong }) => state !== null && (!isWrong || survivors.length === 1))
