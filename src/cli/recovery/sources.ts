@@ -2,6 +2,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { collectGarbage } from "../../cluster/runtime/memory.ts";
 import { timeAndAge } from "../../cluster/storage/disaster/age.ts";
 import { readBackup, verifyBackup, type Backup } from "../../cluster/storage/disaster/backup-file.ts";
 import { readSurvivor, type Survivor } from "../../cluster/storage/disaster/survivors.ts";
@@ -48,12 +49,31 @@ export async function readSources(
 ): Promise<readonly Source[]> {
   const sources: Source[] = [];
   for (const path of paths) {
+    const isOnly = paths.length === 1;
     if (statSync(path).isDirectory()) {
-      const survivor = await readSurvivor(dataOf(path), skipped);
-      sources.push({ ...survivor, isBackup: false, records: () => Promise.resolve(survivor.records()!) });
-    } else sources.push(await backupSource(path, paths.length === 1));
+      sources.push(await folderSource(dataOf(path), isOnly, skipped));
+      // A folder is read by loading its state. V8 would keep that garbage while the next one is loaded.
+      collectGarbage();
+    } else sources.push(await backupSource(path, isOnly));
   }
   return sources;
+}
+
+/** Of several folders, none stays in memory, and the chosen one is read again. */
+async function folderSource(dir: string, isOnly: boolean, skipped?: readonly number[]): Promise<Source> {
+  const survivor = await readSurvivor(dir, skipped);
+  const kept = isOnly ? survivor : null;
+  const { index, term } = survivor.last;
+  const records = async (): Promise<Backup["records"]> => {
+    const chosen = kept ?? (await readSurvivor(dir, skipped));
+    if (kept === null) collectGarbage();
+    const all = chosen.records();
+    if (all === null || chosen.last.index !== index || chosen.last.term !== term)
+      throw new StorageRefusal(`${dir} has changed while it was read: stop its member, and try again`);
+    collectGarbage();
+    return all;
+  };
+  return { ...survivor, isBackup: false, records };
 }
 
 /** Several states may not fit in memory, so the chosen file is read again. A pipe can be read only once. */
