@@ -110,6 +110,7 @@ export function startAs(token: string, command: string): ShellProcess {
 }
 
 interface ServerSettings {
+  readonly size?: number;
   readonly flags?: ClusterSettings["flags"];
   /** By default `tokensFor()`. */
   readonly tokens?: Tokens;
@@ -118,13 +119,13 @@ interface ServerSettings {
 }
 
 /**
- * Starts three members. `listen`: the option with the port of the protocol, such as `consul-listen`, if it has its own.
+ * Starts the members. `listen`: the option with the port of the protocol, such as `consul-listen`, if it has its own.
  */
 export async function startServers(
   listen: string | null,
-  { flags = {}, tokens = tokensFor(), withoutTokens }: ServerSettings = {},
+  { size = 3, flags = {}, tokens = tokensFor(), withoutTokens }: ServerSettings = {},
 ): Promise<Servers> {
-  const cluster = await TestCluster.prepare({ flags: { ...steadyLeader, ...flags } });
+  const cluster = await TestCluster.prepare({ size, flags: { ...steadyLeader, ...flags } });
   const ports = await freePorts(cluster.members.length);
   const own = ports.map((port) => `127.0.0.1:${port}`);
   const withTokens = withoutTokens === undefined ? tokenFlags(cluster, tokens) : {};

@@ -1,11 +1,10 @@
 /** Backs up and restores a `TestCluster`, as the manual does. */
 
-import { renameSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
 import type { TestCluster } from "./cluster.ts";
 import { rollcall } from "./command.ts";
-import type { MemberProcess } from "./member-process.ts";
 
 async function succeed({ token }: TestCluster, args: readonly string[], environment = {}): Promise<void> {
   const { status, stderr } = await rollcall(args, {
@@ -22,25 +21,33 @@ export async function backUp(cluster: TestCluster): Promise<string> {
   return file;
 }
 
-/** Without a backup, it recovers from the folder of the first member. */
-export async function restore(cluster: TestCluster, backup: string | null, environment = {}): Promise<void> {
+interface Way {
+  /** The first member goes on by itself. The others stay down, and keep their folders. */
+  readonly isAlone?: boolean;
+  /** Of the command. */
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+/** At the first member, while the others have lost their disks. Without a backup, it recovers from its own folder. */
+export async function restore(
+  cluster: TestCluster,
+  backup: string | null,
+  { isAlone = false, environment }: Way = {},
+): Promise<void> {
   await Promise.all(cluster.running.map((member) => member.kill()));
-  for (const { settings } of cluster.members) renameSync(settings.dataFolder, `${settings.dataFolder}.old`);
-  const urls = ({ settings, clientUrl }: MemberProcess) => [
-    "--peer-url",
-    `http://127.0.0.1:${settings.peerPort}`,
-    "--client-url",
-    clientUrl,
-  ];
   const first = cluster.members[0]!;
-  const { dataFolder } = first.settings;
-  const source =
-    backup === null ? ["recover", `${dataFolder}.old`, "--i-accept-data-loss"] : ["restore", backup];
-  await succeed(cluster, [...source, "--data", dataFolder, "--id", first.id, ...urls(first)], environment);
+  const { id, dataFolder: data, clientUrl, flags } = first.settings;
+  const config = `${data}.json`;
+  writeFileSync(
+    config,
+    JSON.stringify({ id, data, listen: new URL(clientUrl).host, members: flags["members"] }),
+  );
+  const command = backup === null ? ["recover", "--i-accept-data-loss"] : ["restore", backup];
+  await succeed(cluster, [...command, "--config", config, ...(isAlone ? ["--alone"] : [])], environment);
   first.start();
-  await cluster.ready();
-  for (const member of cluster.others(first.id)) member.start();
-  for (const member of cluster.others(first.id))
-    await succeed(cluster, ["members", "replace", member.id, ...urls(member), "--server", first.clientUrl]);
+  for (const member of isAlone ? [] : cluster.others(id)) {
+    member.wipe();
+    member.start();
+  }
   await cluster.ready();
 }

@@ -93,6 +93,8 @@ func consume(registry *clientv3.Client) {
 		listed, err := manager.List(ctx)
 		if err != nil {
 			fmt.Println(err)
+			cancel()
+			continue
 		}
 		names := map[string]bool{}
 		for range 2 * len(listed) {
