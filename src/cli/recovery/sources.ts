@@ -38,8 +38,10 @@ export function dataOf(dir: string): string {
     throw new StorageRefusal(
       `a restore into ${dir} was interrupted at its last step: start the member, which completes it`,
     );
-  const keptIn = seedIn(dir)?.keptIn;
-  return keptIn == null ? dir : join(dir, keptIn);
+  const seed = seedIn(dir);
+  if (seed === null) return dir;
+  // The kubectl plugin moves the data itself.
+  return seed.keptIn === null ? (setAsideIn(dir) ?? dir) : join(dir, seed.keptIn);
 }
 
 /** One after the other, because reading locks a folder, and it may have been named twice. */
