@@ -56,6 +56,7 @@ export class Succession {
   #savedMs = -Infinity;
   #isSaving = false;
   #hasRivals = false;
+  #hasLatePeers = false;
   #askedMs = -Infinity;
   #peers: readonly Peer[] = [];
 
@@ -102,6 +103,8 @@ export class Succession {
     if (isNew) return this.#begin();
     while ((await this.#round(this.#isUnused ? responseMs.whileUnused : responseMs.atStart)) === "askAgain")
       await sleep(successionTickMs);
+    if (this.#whyReplaced === null && this.#mayHaveMissedSuccessor())
+      await this.#round(responseMs.whileRunning);
     if (this.#whyReplaced !== null) return;
     this.#mustBeListedCluster();
     if (this.#isUnused) await this.#begin();
@@ -135,6 +138,13 @@ export class Succession {
       const isNewer = (restoredAgoMs ?? Infinity) < (own.standing.restoredAgoMs ?? Infinity);
       return [isNewer ? rivalCheck(other.memberId, own.memberId) : rivalCheck(own.memberId, other.memberId)];
     });
+  }
+
+  /** A machine that has just booted is slow. That matters only if the old members are about to elect a leader. */
+  #mayHaveMissedSuccessor(): boolean {
+    const isWorking = ({ clusterId, standing }: Peer): boolean =>
+      clusterId === this.#member.clusterId && standing?.phase === "working";
+    return this.#hasLatePeers && !this.#isUnused && !this.#peers.some(isWorking);
   }
 
   /** A new cluster counts as working before its first election. */
@@ -190,7 +200,9 @@ export class Succession {
   async #ask(peers: readonly BootstrapPeer[], waitMs: number): Promise<readonly Peer[]> {
     const late = sleep(waitMs, null, { ref: false });
     const asked = peers.map((peer) => Promise.race([this.#network.bootstrap.identity(peer), late]));
-    return (await Promise.all(asked)).flatMap((outcome) => {
+    const outcomes = await Promise.all(asked);
+    this.#hasLatePeers = outcomes.includes(null);
+    return outcomes.flatMap((outcome) => {
       if (outcome?.kind !== "response") return [];
       const { memberId, clusterId, standing = null } = outcome.response;
       return clusterId === null ? [] : [{ memberId, clusterId, standing }];

@@ -213,7 +213,11 @@ function joinRunning(own: OwnIdentity, running: readonly BootstrapIdentity[]): S
   if (response !== undefined) return join(own, response);
   const [first] = informed;
   // An old cluster without a leader could not take this member back.
-  if (running.every((one) => one.clusterId === own.seed?.clusterId && one.standing?.phase === "idle")) {
+  if (
+    own.seed != null &&
+    first !== undefined &&
+    running.every(({ standing }) => standing?.phase === "idle")
+  ) {
     const old = running.map(({ memberId }) => memberId).join(" and ");
     return { kind: "wait", why: `the restore is incomplete: stop ${old}, and restore there too` };
   }
