@@ -20,6 +20,7 @@ const programs = [
   ["zookeeper/kazoo", "zookeeper-listen", all],
   ["etcd/go", "etcd-listen", all],
   ["etcd/node", "etcd-listen", all],
+  ["consul/spring", "consul-listen", balanced],
   ["consul/libkv", "consul-listen", balanced],
   ["nacos/java", "nacos-listen", all],
   ["nacos/go", "nacos-listen", all],
@@ -28,7 +29,7 @@ const programs = [
 ] as const;
 
 /** These register once, and the members probe them. So one that is newer than the backup needs a restart. */
-const registerOnce: readonly string[] = ["frameworks/kratos"];
+const registerOnce: readonly string[] = ["frameworks/kratos", "consul/spring"];
 
 const grants = { read: ["services", "keys"], write: ["services", "keys"], check: ["services"] };
 
@@ -53,7 +54,7 @@ test.for(programs)(
     // Its keys are in no format that announces an instance.
     const hasInstances = folder !== "etcd/node";
     if (hasInstances) await areUp(2);
-    let consumer = start("consume");
+    let consumer = start(folder === "consul/spring" ? "consume patiently" : "consume");
     const calls = (names: string, from = consumer.output.length) =>
       eventually(`the consumer calls ${names}`, () =>
         new RegExp(`(?::|from) ${names}\n`).test(consumer.output.slice(from)),

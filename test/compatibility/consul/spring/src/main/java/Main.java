@@ -44,7 +44,14 @@ public class Main {
         Map.entry("spring.cloud.consul.discovery.query-passing", true)));
     var discovery = application.run().getBean(DiscoveryClient.class);
     for (; !isProvider; Thread.sleep(200)) {
-      List<ServiceInstance> listed = discovery.getInstances("echo");
+      List<ServiceInstance> listed;
+      try {
+        listed = discovery.getInstances("echo");
+      } catch (RuntimeException error) {
+        // Only where all members are stopped on purpose.
+        if (!args[1].equals("patiently")) throw error;
+        continue;
+      }
       String names = listed.stream().map(Main::call).filter(Objects::nonNull).sorted().collect(Collectors.joining(" "));
       System.out.println(listed.size() + " listed, answers from " + names);
     }
