@@ -222,6 +222,21 @@ test("a Nacos heartbeat enables no restored instance", async () => {
   expect([json.code, member.registry.service("default", "web").instances.up]).toEqual([10_200, 0]);
 });
 
+test.each([
+  ["goes on if its time is that of the restored registration", "1000", true],
+  ["asks for a registration if its time is later", "2000", false],
+  ["asks for a registration if it has no time", "0", false],
+])("a Eureka heartbeat %s", async (_, time, goesOn) => {
+  const { http, restore } = await aMember("native");
+  const instance = { instanceId: "a", hostName: "10.0.0.1", port: 80, lastDirtyTimestamp: "1000" };
+  await http("POST /eureka/apps/web", { instance });
+  restore();
+  const beats = async () => (await http(`PUT /eureka/apps/web/a?lastDirtyTimestamp=${time}`)).isFound;
+  expect(await beats()).toBe(goesOn);
+  await http("DELETE /eureka/apps/web/a");
+  expect(await beats()).toBe(false);
+});
+
 test("a renewal in a batch asks for a registration too", async () => {
   const { http, restore } = await aMember("native");
   await http(...heartbeats.native("a").register);

@@ -62,15 +62,17 @@ export async function beat(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
   const present = call.caller.view.instance(key);
   if (present !== null && isCopy(present.declared.metadata)) throw mustRegister("only a link's copy");
+  const dirtyMs = present === null ? Number.NaN : dirtyMsAfter(present, call.query.get("lastDirtyTimestamp"));
+  // A needless registration would undo the status and the metadata that were set since the last one.
+  const isRestoredAsItIs = dirtyMs === 0 && call.caller.view.isUnheardSinceRestore(key);
   try {
     await call.caller.renew({ key, incarnation: null, status: null });
   } catch (error) {
     const isGone = error instanceof RollcallError && error.code === "not_registered";
-    if (isGone && call.caller.hasWaitedForRound) return done;
+    if (isGone && (isRestoredAsItIs || call.caller.hasWaitedForRound)) return done;
     throw error;
   }
-  if (present !== null && dirtyMsAfter(present, call.query.get("lastDirtyTimestamp")) > 0)
-    throw mustRegister("an older registration");
+  if (dirtyMs > 0) throw mustRegister("an older registration");
   return done;
 }
 
