@@ -92,6 +92,9 @@ export class LostFiles {
   #failed({ message }: Error): void {
     this.#retryAtMs = this.#clock.monotonicMs() + retryMs;
     this.#loss!.failure = message;
-    this.#logger.error({ reason: message }, "could not replace the deleted files: make a backup now");
+    this.#logger.error(
+      { reason: message },
+      "could not replace the deleted files: do not restart this member",
+    );
   }
 }

@@ -407,7 +407,7 @@ const adviceOn: Partial<Record<Code, string>> = {
   earlier_backups: `If the data folders were lost, choose one file with ${rollcall} inspect, and restore it on every member. If the empty start was intended, create an empty file beside the newest, with .dismissed added to its name.`,
   member_replaced:
     "Stop it, move its data folder aside, and start it. Its log then says how to add it to this cluster.",
-  file_lost: `Keep clean-up jobs out of the data folder: its *.log files hold data. Before any member restarts, make a backup: ${rollcall} backup FILE`,
+  file_lost: `Keep clean-up jobs out of the data folder: its *.log files hold data. Before any member restarts, free space on a full disk, and make a backup: ${rollcall} backup FILE`,
   start_fails:
     "Correct the file before any member restarts. The member looks again within 10 s, or at SIGHUP.",
   would_found_cluster: `List all members in its --members, with their peer URLs: ${rollcall} members -o wide. In a config file, that needs no restart.`,

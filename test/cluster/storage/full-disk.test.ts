@@ -149,7 +149,7 @@ async function aFullSnapshot() {
 test("a snapshot that loses its log file on a full disk stays open, and is written anew once there is space", async () => {
   const { storage, records, retry, cleanUp } = await aFullSnapshot();
   cleanUp();
-  expect(await retry()).toBe("shortage");
+  expect(await retry()).toBe("full");
   await expect(storage.replaceLostFiles()).rejects.toThrow(/no space/i);
   expect(await storage.lostFiles()).toEqual(["state.1/*.log"]);
   fs.rmSync(join(root, "ballast"));

@@ -114,7 +114,8 @@ export class SnapshotStore implements StateStore {
   *#mustHaveFiles(): DiskSteps {
     const [lost] = yield* this.lostFiles();
     if (lost === undefined) return;
-    this.#temporaryFailure = new DiskError("shortage", `${lost} was deleted, and is not replaced yet`);
+    const kind = this.#temporaryFailure?.kind === "full" ? "full" : "shortage";
+    this.#temporaryFailure = new DiskError(kind, `${lost} was deleted, and is not replaced yet`);
     throw this.#temporaryFailure;
   }
 
