@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { readFolder } from "../../src/cluster/storage/disaster/read-folder.ts";
 import { runPage } from "../support/manual-page.ts";
 
 test("the audit trail is as the manual says, and a backup has it and the hashes of stored tokens", async () => {
@@ -10,7 +11,10 @@ test("the audit trail is as the manual says, and a backup has it and the hashes 
   expect(await actions("--since 2999-01-01")).toEqual([]);
   await page.run("rollcall backup saved && rollcall restore saved --data restored --id m1");
   expect(await page.run("rollcall inspect restored")).toMatch(/token: 1\n +trailblock: 1\n/);
+  // LevelDB compresses its tables, so the records are searched and not the files.
+  const { search } = await readFolder((await page.run("realpath restored")).trim());
+  const stored = [...search.snapshot!.records].map(([, bytes]) => Buffer.from(bytes).toString()).join();
   for (const action of ["token.add", "key.write", "key.delete", "cluster.restore"])
-    await page.run(`grep -rqF ${action} restored`);
+    expect(stored).toContain(action);
   await page.run(`! grep -qFe "$(cat shop.token)" saved`);
 });
