@@ -262,7 +262,7 @@ test("a restored member names the machine that was forgotten, unless the old clu
   };
   expect(beside("idle")).toEqual({
     kind: "wait",
-    why: "the restore is incomplete: stop n3, and restore there too",
+    why: "the restore is incomplete: stop n3, and restore there too, unless that is the cluster to keep",
   });
   expect(beside("working").kind).toBe("wiped");
 });

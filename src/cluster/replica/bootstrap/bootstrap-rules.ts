@@ -219,7 +219,10 @@ function joinRunning(own: OwnIdentity, running: readonly BootstrapIdentity[]): S
     running.every(({ standing }) => standing?.phase === "idle")
   ) {
     const old = running.map(({ memberId }) => memberId).join(" and ");
-    return { kind: "wait", why: `the restore is incomplete: stop ${old}, and restore there too` };
+    return {
+      kind: "wait",
+      why: `the restore is incomplete: stop ${old}, and restore there too, unless that is the cluster to keep`,
+    };
   }
   if (first === undefined) return { kind: "wait", why: "the members of the cluster are still starting" };
   return { kind: informed.some(entryOf) ? "wiped" : "notMember", response: first };
