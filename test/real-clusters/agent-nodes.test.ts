@@ -79,5 +79,5 @@ test("after a restore, agents put back what the backup lacks, and remove what th
   member.start();
   await soon(() => resolve("new.service.consul")).toEqual(["127.0.1.0"]);
   expect(await resolve("web.service.consul")).toEqual(["127.0.1.1", "127.0.1.2", "127.0.1.3"]);
-  expect(await sessions()).toHaveLength(4);
+  expect(await sessions(), "a restore ends all sessions").toEqual([]);
 });

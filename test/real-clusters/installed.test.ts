@@ -139,9 +139,7 @@ test("the package brings a code cache that its members accept", async () => {
       statSync(join(parts, left)).size > statSync(join(parts, right)).size ? left : right,
     );
   // A member writes the missing files together, and with them those that V8 has rejected.
-  const missing = readdirSync(parts).find(
-    (name) => name.startsWith("open-member") && name.endsWith(cacheSuffix),
-  )!;
+  const missing = readdirSync(parts).find((name) => name.startsWith("serve-") && name.endsWith(cacheSuffix))!;
   const { ino } = statSync(join(parts, largest + cacheSuffix));
   rmSync(join(parts, missing));
   const base = await freePortRun([1, 101]);

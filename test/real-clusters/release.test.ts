@@ -10,7 +10,13 @@ import type { Json } from "../../src/api/types.ts";
 import { servedBackup } from "../support/served-backup.ts";
 import type * as Client from "../../src/client/registry.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
-import { mustStillWork, readAll, storeOneOfEach, type Addresses } from "../release/contents.ts";
+import {
+  mustStillWork,
+  readAll,
+  storeOneOfEach,
+  withEndedSessions,
+  type Addresses,
+} from "../release/contents.ts";
 import {
   releaseNames,
   releases,
@@ -259,6 +265,9 @@ test.each(releaseNames)("a backup of the %s release is served and restored by to
   await command(today.program, "restore", file, "--data", dataFolder, "--id", "n1", ...urls);
   run(member);
   await cluster.ready();
-  expect(await readAll(addressesOf(member), holders)).toMatchObject(stored);
+  expect(await readAll(addressesOf(member), {})).toMatchObject(withEndedSessions(stored));
+  await expect(readAll(addressesOf(member), holders), "the old ZooKeeper session").rejects.toThrow(
+    "disconnected",
+  );
   await mustStillWork(addressesOf(member), holders);
 });

@@ -222,8 +222,8 @@ async function readLaterKinds(http: string, nacos: string): Promise<object> {
 /** Everything that `storeOneOfEach` has stored, as this member shows it, without times that pass. */
 export async function readAll(
   { http, consul, etcd, zookeeperPort, nacos }: Addresses,
-  { session }: Holders,
-): Promise<object> {
+  { session }: Partial<Holders>,
+) {
   const read = async (url: string): Promise<unknown> => withoutTimes(await ask("GET", url));
   const list = async (path: string): Promise<object> => {
     const { protected: isProtected, instances } = (await read(http + path)) as Record<string, unknown>;
@@ -281,6 +281,38 @@ export async function readAll(
   };
   zookeeper.disconnect();
   return picture;
+}
+
+/** What `readAll` must show after a restore: the same data, under stand-ins for the leases and sessions. */
+export function withEndedSessions({
+  consul,
+  etcd,
+  zookeeper,
+  ...rest
+}: Awaited<ReturnType<typeof readAll>>): object {
+  const otherThan = (id: unknown): unknown =>
+    expect.toSatisfy((found: unknown) => Boolean(found) && found !== id);
+  return {
+    ...rest,
+    consul: {
+      ...consul,
+      keys: (consul.keys as readonly Readonly<{ Session?: string; ModifyIndex: number }>[]).map((key) =>
+        key.Session
+          ? { ...key, Session: otherThan(key.Session), ModifyIndex: otherThan(key.ModifyIndex) }
+          : key,
+      ),
+      sessions: consul.sessions.map(({ ID, Behavior }) => ({
+        ID: otherThan(ID),
+        Name: "ended by a restore",
+        Behavior,
+      })),
+    },
+    etcd: {
+      keys: etcd.keys.map((key) => (key.lease === 0n ? key : { ...key, lease: otherThan(key.lease) })),
+      leases: etcd.leases.map((lease) => ({ ...lease, id: otherThan(lease.id) })),
+    },
+    zookeeper: { jobs: zookeeper.jobs },
+  };
 }
 
 /** Looks at what only shows when something happens. Changes what is stored. */
