@@ -10,7 +10,7 @@ import type { Ledger } from "./ledger.ts";
 import type { Listing } from "./listing.ts";
 import { providerOf, type Provider } from "./provider-keys.ts";
 import { remembered, type Rules } from "./reconciler.ts";
-import { digestOf, type Copy, type Entry, type Owner, type Unsupported } from "./side.ts";
+import { digestOf, type Copy, type Entry, type Owner, type Target, type Unsupported } from "./side.ts";
 
 /** A key of etcd or Consul, a znode, or a Nacos configuration, named `GROUP/DATA_ID`. */
 export interface Key {
@@ -33,11 +33,18 @@ export interface Key {
   readonly isBareNode?: boolean | undefined;
   /** Why it cannot be copied. */
   readonly unsupported?: string | undefined;
+  /** It exists, but its value is not known. `unsupported` says why. */
+  readonly isUnreadable?: true | undefined;
   /** What its copy lacks. */
   readonly omitted?: string | undefined;
 }
 
 export type KeyEntry = Entry<Key>;
+
+export interface KeySide extends Target<Key> {
+  /** Reads one key anew. True only if the registry says that it does not exist: a list also lacks the keys that it hides. */
+  lacks(name: string, signal: AbortSignal): Promise<boolean>;
+}
 
 /** `mayAnnounce`: false for a registry in which no key announces a provider. */
 export function keyEntry(
@@ -46,6 +53,12 @@ export function keyEntry(
 ): KeyEntry {
   const value = { ...given, provider: mayAnnounce ? providerOf(given) : null };
   return { id: value.name, value, owner, digest: digestOfKey(value), version };
+}
+
+/** `why`: such as "the link may not read it". */
+export function unreadableKey(name: string, why: string): KeyEntry {
+  const given = { name, bytes: Buffer.alloc(0), facts: "unreadable", isLeased: false, unsupported: why };
+  return keyEntry({ ...given, isUnreadable: true }, { version: why, mayAnnounce: false });
 }
 
 export function copyOfKey(key: Key): Copy<Key> | Unsupported {

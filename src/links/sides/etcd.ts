@@ -6,9 +6,9 @@ import { z } from "zod";
 import { clock, sleep } from "../../client/lib/clock.ts";
 import type { MemberResponse } from "../../client/cluster/transport.ts";
 import { firstLeaseOf, isLeaseOfLink, isLinkLease, leasesOfLink } from "../../base/lib/link-marks.ts";
-import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
+import { copyOfKey, keyEntry, type Key, type KeyEntry, type KeySide } from "../keys.ts";
 import { bodyOf, refusalOf, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
-import { copyTtlMs, type Listener, type Owner, type Put, type Refusal, type Target } from "../side.ts";
+import { copyTtlMs, type Listener, type Owner, type Put, type Refusal } from "../side.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
 import { untilFirstEnds } from "../tasks.ts";
 
@@ -64,7 +64,7 @@ interface Prefix {
   readonly drained: Set<string>;
 }
 
-export class EtcdSide implements Target<Key> {
+export class EtcdSide implements KeySide {
   readonly name: string;
   readonly isHome: boolean;
   readonly fit = copyOfKey;
@@ -272,6 +272,11 @@ export class EtcdSide implements Target<Key> {
   #ownerOf(lease: bigint): Owner {
     if (!isLinkLease(lease)) return "original";
     return isLeaseOfLink(lease, this.#settings.mark) ? "this link" : "another link";
+  }
+
+  async lacks(name: string, signal: AbortSignal): Promise<boolean> {
+    const [request, response] = await this.#ask("kv/range", { key: keyOf(name), count_only: true }, signal);
+    return response.status !== 403 && bodyOf(request, response, range).count === "0";
   }
 
   async put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {

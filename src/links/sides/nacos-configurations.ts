@@ -9,9 +9,9 @@ import { inParallel } from "../../client/lib/in-parallel.ts";
 import { Bell, untilFirstEnds } from "../tasks.ts";
 import { clock, sleep } from "../../client/lib/clock.ts";
 import { sorted } from "../instances.ts";
-import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
+import { copyOfKey, keyEntry, type Key, type KeyEntry, type KeySide } from "../keys.ts";
 import { bodyOf, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
-import { digestOf, type Listener, type Put, type Refusal, type Target } from "../side.ts";
+import { digestOf, type Listener, type Put, type Refusal } from "../side.ts";
 import { dataOf, isAbsent, isVersion3, NacosApi } from "./nacos-api.ts";
 
 const text = z.string().nullish();
@@ -57,7 +57,7 @@ interface Settings {
   readonly isRead: (name: string) => boolean;
 }
 
-export class NacosConfigurationsSide implements Target<Key> {
+export class NacosConfigurationsSide implements KeySide {
   readonly name: string;
   readonly isHome: boolean;
   readonly fit = copyOfKey;
@@ -188,6 +188,10 @@ export class NacosConfigurationsSide implements Target<Key> {
       ? isAbsent(asked[1])
       : asked[1].status === 200 && asked[1].body === "";
     return isMissing ? null : dataOf(asked, configuration);
+  }
+
+  async lacks(id: string, signal: AbortSignal): Promise<boolean> {
+    return (await this.#stored(id, signal)) === null;
   }
 
   put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {

@@ -2,9 +2,9 @@
 
 import type { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import { linkSessionsPath } from "../../base/lib/link-marks.ts";
-import { copyOfKey, isPersistent, isShared, keyEntry, type Key, type KeyEntry } from "../keys.ts";
+import { copyOfKey, isPersistent, isShared, keyEntry, type Key, type KeyEntry, type KeySide } from "../keys.ts";
 import type { Remote } from "../remote.ts";
-import type { Listener, Owner, Put, Refusal, Target } from "../side.ts";
+import type { Listener, Owner, Put, Refusal } from "../side.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
 import { Bell } from "../tasks.ts";
 import { errors, operations, ZooKeeperSession, type Connection } from "./zookeeper-session.ts";
@@ -43,7 +43,7 @@ const withoutData = "null";
 /** Each skipped number costs ZooKeeper two writes. A name that is further ahead may well end in a time or an id. */
 const skippedNumbers = { max: 100_000, perTransaction: 200 };
 
-export class ZooKeeperSide implements Target<Key> {
+export class ZooKeeperSide implements KeySide {
   readonly name: string;
   readonly isHome: boolean;
   readonly fit = copyOfKey;
@@ -247,6 +247,12 @@ export class ZooKeeperSide implements Target<Key> {
         ? { unsupported: "it has an ACL, which a copy would not have" }
         : { omitted: "it has an ACL, which its copy does not have" };
     return { ...entry, warning, value: { ...entry.value, ...loss } };
+  }
+
+  async lacks(path: string): Promise<boolean> {
+    const connection = await this.#session.connection();
+    const { error } = await connection.ask("getData", (request) => request.text(path).boolean(false));
+    return error === errors.noNode;
   }
 
   async put(puts: readonly Put<Key>[]): Promise<readonly Refusal[]> {
