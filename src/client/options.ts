@@ -59,7 +59,7 @@ export interface RegistryOptions {
 /** The declaration of an instance by its own process. */
 export interface Declaration extends DeclarationChange {
   readonly service: string;
-  /** Default `default`. */
+  /** Default: that of the token, which is usually `default`. */
   readonly namespace?: string | undefined;
   /** Default: host and port, and something that no other process has. */
   readonly id?: string | undefined;
@@ -68,7 +68,7 @@ export interface Declaration extends DeclarationChange {
    * to stop, callers go elsewhere first, then the server finishes its requests.
    */
   readonly server?: ListeningServer | undefined;
-  /** Asked before the registration and every 5 s. It sets the status. */
+  /** Asked before the registration and every 5 s, but more often until it first passes. It sets the status. */
   readonly health?: HealthCheck | undefined;
   /** The members run them, and the instance is `up` only while none fails. Needs the right `check`. */
   readonly checks?: readonly CheckDeclaration[] | undefined;

@@ -19,7 +19,13 @@ import { Members } from "./cluster/members.ts";
 import { MemoryRegistry } from "./memory-registry.ts";
 import { checkOptions, type Declaration, type RegistryOptions } from "./options.ts";
 import { defaultId, ownAddress } from "./provider/own-address.ts";
-import { discoverParameters, instancePath, instancesPath, queryString, revisionOf } from "./cluster/paths.ts";
+import {
+  discoverParameters,
+  exactInstancePath,
+  exactInstancesPath,
+  queryString,
+  revisionOf,
+} from "./cluster/paths.ts";
 import { Registration, type Removal } from "./provider/registration.ts";
 import { warnOfRefusal } from "./refusals.ts";
 import { Renewer } from "./provider/renewer.ts";
@@ -191,7 +197,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
   async register(declaration: Declaration, options: CallOptions = {}): Promise<Registration> {
     this.#mustBeOpen();
     checkOptions("register", declaration);
-    const { service, namespace = "default", id, server, health, checks, load, ...given } = declaration;
+    const { service, namespace, id, server, health, checks, load, ...given } = declaration;
     mustBeName(service);
     if (this.#stopping?.isOver === true) this.#campaigns.resume();
     const address = server === undefined ? undefined : await addressOf(server, this.#clock);
@@ -200,8 +206,10 @@ export class Registry extends EventEmitter<RegistryEvents> {
     // The registry may have been closed meanwhile.
     this.#mustBeOpen();
     const name = { namespace, service, id: id ?? `${defaultId(host, port)}-${this.#session.slice(0, 6)}` };
+    // The token's namespace is usually `default`.
+    const path = exactInstancePath({ ...name, namespace: namespace ?? "default" });
     // It could remove the new registration.
-    this.#removals.get(instancePath(name))?.abandon();
+    this.#removals.get(path)?.abandon();
     const registration = new Registration(
       {
         cluster: this.#cluster,
@@ -220,7 +228,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
         wrote: (cluster, revision) => this.#wrote(cluster, revision),
         ended: (ended, removal) => {
           this.#ended(this.#registrations, ended);
-          if (removal !== undefined) this.#keepRemoving(instancePath(name), removal);
+          if (removal !== undefined) this.#keepRemoving(path, removal);
         },
       },
       name,
@@ -271,10 +279,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
    */
   async discover(service: string, query: DiscoverQuery = {}): Promise<Discovery> {
     mustBeName(service);
-    const response = await this.#read<ServiceList>(
-      instancesPath(query.namespace ?? "default", service),
-      query,
-    );
+    const response = await this.#read<ServiceList>(exactInstancesPath(query.namespace, service), query);
     return { ...response.body, source: response.source };
   }
 
@@ -283,10 +288,10 @@ export class Registry extends EventEmitter<RegistryEvents> {
    * `not_registered` when there is none.
    */
   async instance(
-    { namespace = "default", service, id }: { namespace?: string; service: string; id: string },
+    { namespace, service, id }: { namespace?: string | undefined; service: string; id: string },
     options: ReadLevel & CallOptions = {},
   ): Promise<Instance & { readonly expiresInMs?: number }> {
-    const path = instancePath({ namespace, service, id });
+    const path = exactInstancePath({ namespace, service, id });
     const response = await this.#read<{ instance: Instance & { expiresInMs?: number } }>(path, options);
     return response.body.instance;
   }

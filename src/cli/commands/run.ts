@@ -1,4 +1,5 @@
 import { Option, type Command } from "commander";
+import { namedNamespace } from "../../client/cluster/paths.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { duration } from "../arguments.ts";
 import { contextOf } from "../context.ts";
@@ -34,7 +35,7 @@ export function define(command: Command): void {
       const context = contextOf(command);
       const { service, id, port, restart } = options;
       if (port === undefined) command.error("error: --port is missing: the port that the program listens on");
-      const { namespace } = context;
+      const namespace = namedNamespace(context.namespace);
       const declaration = {
         ...declarationOf(options),
         namespace,

@@ -1,5 +1,6 @@
 import { toTheSecond } from "../../base/lib/in-words.ts";
 import type { InstanceJson } from "../../api/types.ts";
+import { namedNamespace } from "../../client/cluster/paths.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { remarkOn } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
@@ -30,7 +31,7 @@ export function define(command: Command): void {
       const { format } = context.style;
       let { hasHeadings } = context.style;
       const services = names.map(readName);
-      const query = { namespace, services, prefixes, afterRevision };
+      const query = { namespace: namedNamespace(namespace), services, prefixes, afterRevision };
       for await (const event of openRegistry(context).watch(query)) {
         if (event.type === "sync") continue;
         if (isJson) print(asJson(event, 0));

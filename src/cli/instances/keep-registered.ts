@@ -2,6 +2,7 @@
  * Registers an instance with the client library, which renews its lease, until this process is asked to stop.
  */
 
+import { namedNamespace } from "../../client/cluster/paths.ts";
 import { Registry, type Declaration } from "../../client/registry.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
@@ -49,7 +50,7 @@ export async function keepRegistered(context: Context, declaration: Declaration)
     });
   });
   const registry = openRegistry(context);
-  const { namespace } = context;
+  const namespace = namedNamespace(context.namespace);
   const timeoutMs = context.connection.timeoutMs;
   const registration = await registry.register({ namespace, ...declaration }, { timeoutMs });
   const name = writeInstance(registration);

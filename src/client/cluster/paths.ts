@@ -8,15 +8,33 @@ export interface InstanceName {
   readonly id: string;
 }
 
-/** `default` is left out, in paths too. Then a token that is limited to another namespace uses that one. */
+/** An instance as a program has named it. Without a namespace, it is in the default namespace of the token. */
+export interface GivenName extends Omit<InstanceName, "namespace"> {
+  readonly namespace: string | undefined;
+}
+
+/** For the library, where `default` is a namespace like any other. */
+export function exactInstancesPath(namespace: string | undefined, service: string): string {
+  return `${exactServicesPath(namespace)}/${encodeURIComponent(service)}/instances`;
+}
+
+export function exactInstancePath(name: GivenName): string {
+  return `${exactInstancesPath(name.namespace, name.service)}/${encodeURIComponent(name.id)}`;
+}
+
+function exactServicesPath(namespace: string | undefined): string {
+  return namespace === undefined
+    ? "/v1/services"
+    : `/v1/namespaces/${encodeURIComponent(namespace)}/services`;
+}
+
+/** In commands, links and the console, `default` stands for the token's namespace. The next four paths follow that. */
 export function namedNamespace(namespace: string | undefined): string | undefined {
   return namespace === "default" ? undefined : namespace;
 }
 
 export function servicesPath(namespace: string): string {
-  return namespace === "default"
-    ? "/v1/services"
-    : `/v1/namespaces/${encodeURIComponent(namespace)}/services`;
+  return exactServicesPath(namedNamespace(namespace));
 }
 
 export function servicePath(namespace: string, service: string): string {
@@ -76,5 +94,5 @@ export function discoverParameters(query: DiscoverQuery): Readonly<Record<string
 }
 
 export function watchPath({ signal: _signal, services, prefixes, ...others }: WatchQuery): string {
-  return `/v1/watch${queryString({ service: services, prefix: prefixes, ...others, namespace: namedNamespace(others.namespace) })}`;
+  return `/v1/watch${queryString({ service: services, prefix: prefixes, ...others })}`;
 }

@@ -11,7 +11,7 @@ import { sleep, type Cancel } from "../lib/clock.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { RegistryError } from "../errors.ts";
 import { InstanceSet } from "./instance-set.ts";
-import { instancesPath, queryString, revisionOf } from "../cluster/paths.ts";
+import { exactInstancesPath, queryString, revisionOf } from "../cluster/paths.ts";
 import { asRegistryError, isRefusal, Trouble, warnOfRefusal } from "../refusals.ts";
 import type { SavedLists } from "./saved-lists.ts";
 import type { Instance, ServiceList } from "../types.ts";
@@ -42,7 +42,7 @@ const inheritedMs = 30_000;
 
 export class ListUpdater {
   readonly #cluster: ClusterClient;
-  readonly #service: { readonly namespace: string; readonly name: string };
+  readonly #service: { readonly namespace: string | undefined; readonly name: string };
   readonly #watchIdleMs: number;
   readonly #saved: SavedLists | undefined;
   readonly #listener: ListListener;
@@ -61,7 +61,7 @@ export class ListUpdater {
 
   constructor(
     cluster: ClusterClient,
-    service: { readonly namespace: string; readonly name: string },
+    service: { readonly namespace: string | undefined; readonly name: string },
     options: { readonly watchIdleMs: number; readonly saved: SavedLists | undefined },
     listener: ListListener,
   ) {
@@ -163,7 +163,7 @@ export class ListUpdater {
     const waitMs = known === null || this.#lastError !== null ? 0 : pollWaitMs;
     const response = await this.#cluster.call<ServiceList>({
       method: "GET",
-      path: instancesPath(this.#service.namespace, this.#service.name),
+      path: exactInstancesPath(this.#service.namespace, this.#service.name),
       query: queryString({
         status: "any",
         ...(known === null || waitMs === 0

@@ -11,7 +11,7 @@ import type { TrafficSplit, TrafficSplitJson } from "../../base/lib/traffic-spli
 import type { Instance } from "../types.ts";
 
 interface Service {
-  readonly namespace: string;
+  readonly namespace: string | undefined;
   readonly name: string;
 }
 
@@ -43,6 +43,14 @@ export class SavedLists {
 
   /** Undefined when there is none. */
   async load(service: Service): Promise<(SavedList & { readonly ageMs: number }) | undefined> {
+    const own = await this.#read(service);
+    if (own !== undefined || service.namespace !== "default") return own;
+    // Up to release 1.3.0, both lists had one file.
+    const ofToken = await this.#read({ ...service, namespace: undefined });
+    return ofToken?.instances.every((one) => one?.namespace === "default") === true ? ofToken : undefined;
+  }
+
+  async #read(service: Service): ReturnType<SavedLists["load"]> {
     try {
       const saved = JSON.parse(await readFile(this.#pathOf(service), "utf8")) as SavedList;
       if (!Array.isArray(saved.instances)) throw new TypeError("a file is damaged");
@@ -59,8 +67,9 @@ export class SavedLists {
   }
 
   #pathOf({ namespace, name }: Service): string {
-    // No name has a tilde.
-    return join(this.#folder, `${encodeURIComponent(namespace)}~${encodeURIComponent(name)}.json`);
+    // The token's namespace has the files that begin with `default`, whichever it is. No namespace has a tilde.
+    const start = namespace === "default" ? "~default" : encodeURIComponent(namespace ?? "default");
+    return join(this.#folder, `${start}~${encodeURIComponent(name)}.json`);
   }
 
   async #write(path: string): Promise<void> {

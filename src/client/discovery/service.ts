@@ -142,7 +142,7 @@ export class Service extends EventEmitter<ServiceEvents> {
     };
     this.#updater = new ListUpdater(
       cluster,
-      { namespace: options.namespace ?? "default", name },
+      { namespace: options.namespace, name },
       { watchIdleMs, saved },
       {
         changed: (all, split) => this.#changed(all, split),

@@ -2,7 +2,7 @@
 
 import { sleep } from "../lib/clock.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import { instancesPath, queryString, revisionOf, type InstanceName } from "../cluster/paths.ts";
+import { exactInstancesPath, queryString, revisionOf, type GivenName } from "../cluster/paths.ts";
 import type { Revision, ServiceList } from "../types.ts";
 
 const waitMs = 30_000;
@@ -13,15 +13,11 @@ const pauseMs = 500;
  * Resolves when nobody is registered under that name. Rejects when the registry does not respond, or with the
  * signal's reason.
  */
-export async function untilFree(
-  cluster: ClusterClient,
-  name: InstanceName,
-  signal: AbortSignal,
-): Promise<void> {
+export async function untilFree(cluster: ClusterClient, name: GivenName, signal: AbortSignal): Promise<void> {
   for (let afterRevision: Revision | undefined; ;) {
     const { body, source } = await cluster.call<ServiceList>({
       method: "GET",
-      path: instancesPath(name.namespace, name.service),
+      path: exactInstancesPath(name.namespace, name.service),
       query: queryString({ status: "any", afterRevision, waitMs: afterRevision === undefined ? 0 : waitMs }),
       waitMs: afterRevision === undefined ? 0 : waitMs,
       signal,

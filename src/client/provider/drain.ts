@@ -2,7 +2,7 @@
 
 import { counted } from "../../base/lib/in-words.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import { instancePath, type InstanceName } from "../cluster/paths.ts";
+import { exactInstancePath, type GivenName } from "../cluster/paths.ts";
 import { sleep } from "../lib/clock.ts";
 import { awaitPolls } from "./await-polls.ts";
 import { clusterWaitMs, type DrainLimits } from "./stopping.ts";
@@ -17,7 +17,7 @@ export interface Polling {
 /** Resolves with the last state that the cluster has reported. Never rejects. */
 export async function awaitConsumers(
   cluster: ClusterClient,
-  name: InstanceName,
+  name: GivenName,
   first: Polling,
   limits: DrainLimits,
   closed: AbortSignal,
@@ -25,7 +25,7 @@ export async function awaitConsumers(
   const signal = AbortSignal.any([limits.signal, closed]);
   const call = {
     method: "GET",
-    path: `${instancePath(name)}/drain`,
+    path: `${exactInstancePath(name)}/drain`,
     timeoutMs: clusterWaitMs,
     signal,
   } as const;
@@ -34,7 +34,8 @@ export async function awaitConsumers(
     get untilMs() {
       return limits.untilMs;
     },
-    progress: (polling) => limits.observer?.waiting(name, polling),
+    progress: (polling) =>
+      limits.observer?.waiting({ ...name, namespace: name.namespace ?? "default" }, polling),
     now: () => cluster.clock.now(),
     sleep: (ms) => sleep(cluster.clock, ms, signal),
     ask: async () =>
@@ -43,7 +44,7 @@ export async function awaitConsumers(
   return last;
 }
 
-export function warnOfConsumers({ service, id }: InstanceName, { awaited, consumers }: Polling): void {
+export function warnOfConsumers({ service, id }: GivenName, { awaited, consumers }: Polling): void {
   if (awaited === 0) return;
   const names = consumers.slice(0, Math.min(awaited, 10)).map((one) => `${one.protocol} at ${one.address}`);
   const which = names.length === 0 ? "" : ` (${names.join(", ")})`;

@@ -14,7 +14,7 @@ import { sleep } from "../lib/clock.ts";
 import type { Answer, ClusterClient } from "../cluster/cluster-client.ts";
 import { RegistryError } from "../errors.ts";
 import { Lease } from "./lease.ts";
-import { instancePath, instancesPath, queryString, type InstanceName } from "../cluster/paths.ts";
+import { exactInstancePath, exactInstancesPath, queryString, type GivenName } from "../cluster/paths.ts";
 import type { Renewable, Renewer } from "./renewer.ts";
 import { isRefusal, Trouble, warnOfRefusal } from "../refusals.ts";
 import type { RegisterResponse } from "../types.ts";
@@ -46,7 +46,7 @@ export class Leadership {
   /** Higher than that of every leader before, unless the cluster was created again without a backup. */
   readonly token: number;
   readonly #parts: ElectionParts;
-  readonly #name: InstanceName;
+  readonly #name: GivenName;
   readonly #renewable: Renewable;
   readonly #lease: Lease;
   /** The cluster that has counted the token. */
@@ -55,7 +55,7 @@ export class Leadership {
   readonly #over = new AbortController();
 
   /** Not for users: `Registry.elect` makes it. */
-  constructor(parts: ElectionParts, name: InstanceName, claim: Answer<RegisterResponse>) {
+  constructor(parts: ElectionParts, name: GivenName, claim: Answer<RegisterResponse>) {
     const { instance, renewAfterMs } = claim.body;
     const sentAt = claim.firstSentAt;
     const ttlMs = instance.ttlMs * (1 - safetyShareOfTtl);
@@ -106,11 +106,11 @@ export class Leadership {
     const { cluster } = this.#parts;
     const { namespace, service } = this.#name;
     // A new cluster may have given the same token to the next leader, whose claim must stay.
-    const { source } = await cluster.call({ method: "GET", path: instancesPath(namespace, service) });
+    const { source } = await cluster.call({ method: "GET", path: exactInstancesPath(namespace, service) });
     if (source.cluster !== this.#cluster) return;
     await cluster.call({
       method: "DELETE",
-      path: instancePath(this.#name),
+      path: exactInstancePath(this.#name),
       query: queryString({ incarnation: this.token }),
       idempotencyKey: randomUUID(),
     });
@@ -138,7 +138,7 @@ export async function elect(
   signal: AbortSignal,
 ): Promise<Leadership> {
   const { cluster, host } = parts;
-  const { namespace = "default", ttlMs = 10_000 } = options;
+  const { namespace, ttlMs = 10_000 } = options;
   const name = { namespace, service: `${election}:leader`, id: "leader" };
   for (let failures = 1; ; failures += 1) {
     try {
@@ -147,7 +147,7 @@ export async function elect(
       // Without the signal: a claim whose response is not awaited would block the next leader for its whole TTL.
       const response = await cluster.call<RegisterResponse>({
         method: "PUT",
-        path: instancePath(name),
+        path: exactInstancePath(name),
         headers: { "if-none-match": "*" },
         body: { host, port: 0, ttlMs, session: randomUUID() },
         idempotencyKey: randomUUID(),

@@ -12,6 +12,8 @@ export type HealthCheck = (signal: AbortSignal) => HealthResult | Promise<Health
 type HealthResult = InstanceStatus | boolean;
 
 export const checkEveryMs = 5_000;
+/** Until its first success the check is asked more often, because a deployment may stop the old process then. */
+export const warmUp = { everyMs: 250, forMs: 60_000 };
 
 export async function healthStatus(health: HealthCheck, clock: Clock): Promise<InstanceStatus> {
   const deadline = new Deadline(clock);

@@ -9,7 +9,7 @@
 import { fullJitter } from "../../base/lib/backoff.ts";
 import { sleep } from "../lib/clock.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import { namedNamespace, type InstanceName } from "../cluster/paths.ts";
+import type { GivenName } from "../cluster/paths.ts";
 import { linesOf } from "../discovery/watch.ts";
 
 /**
@@ -31,13 +31,12 @@ const refusedBounds = { firstMs: 60_000, maxMs: 600_000 };
  */
 export async function keepPresence(
   { transport, members, clock, random }: ClusterClient,
-  instance: InstanceName & { readonly incarnation: number },
+  instance: GivenName & { readonly incarnation: number },
   ttlMs: number,
   doubt: () => void,
   signal: AbortSignal,
 ): Promise<void> {
   const lingerMs = Math.min(lingerMsMax, Math.floor(ttlMs / 2));
-  const named = { ...instance, namespace: namedNamespace(instance.namespace) };
   for (let failures = 0; !signal.aborted;) {
     const server = members.pick();
     let bounds = reconnectBounds;
@@ -47,7 +46,7 @@ export async function keepPresence(
         method: "POST",
         path: "/v1/presence",
         // The request is complete at once: proxies hold back a body that stays open.
-        body: `${JSON.stringify({ instances: [named], lingerMs, renewedBy: "client" })}\n`,
+        body: `${JSON.stringify({ instances: [instance], lingerMs, renewedBy: "client" })}\n`,
         headers: { "content-type": "application/x-ndjson" },
         // A proxy may hold back the headers of the response too. The connection counts all the same.
         timeoutMs: 2 ** 31 - 1,

@@ -10,7 +10,7 @@
 import { randomUUID } from "node:crypto";
 import { fullJitter } from "../../base/lib/backoff.ts";
 import type { Answer, Call, ClusterClient } from "../cluster/cluster-client.ts";
-import { instancePath, queryString, type InstanceName } from "../cluster/paths.ts";
+import { exactInstancePath, queryString, type GivenName } from "../cluster/paths.ts";
 import { RegistryError } from "../errors.ts";
 import { sleep } from "../lib/clock.ts";
 import { deferred, until } from "../lib/waiting.ts";
@@ -85,7 +85,7 @@ const ttlMsDefault = 30_000;
 
 export class Reconciler {
   readonly #parts: ReconcilerParts;
-  readonly #name: InstanceName;
+  readonly #name: GivenName;
   readonly #wanted: Wanted;
   readonly #owner: Owner;
   #cluster: ClusterClient;
@@ -104,7 +104,7 @@ export class Reconciler {
   #interrupted = new AbortController();
   #firstTimeoutMs: number | undefined;
 
-  constructor(parts: ReconcilerParts, name: InstanceName, wanted: Wanted, owner: Owner) {
+  constructor(parts: ReconcilerParts, name: GivenName, wanted: Wanted, owner: Owner) {
     this.#parts = parts;
     this.#name = name;
     this.#wanted = wanted;
@@ -330,7 +330,7 @@ export class Reconciler {
     try {
       const { body } = await this.#call<{ readonly polling?: Polling }>({
         method: "POST",
-        path: `${instancePath(this.#name)}/drain`,
+        path: `${exactInstancePath(this.#name)}/drain`,
         query: queryString({ incarnation: listed.incarnation }),
         body: { reason: "the process is ending", waitMs: clusterWaitMs - 1_000 },
         timeoutMs: clusterWaitMs,
@@ -436,7 +436,7 @@ export class Reconciler {
     const timeoutMs = this.#firstTimeoutMs;
     this.#firstTimeoutMs = undefined;
     return this.#cluster.call({
-      path: instancePath(this.#name),
+      path: exactInstancePath(this.#name),
       timeoutMs,
       ...call,
       signal: this.#interrupted.signal,

@@ -13,7 +13,7 @@
  */
 
 import { EventEmitter, setMaxListeners } from "node:events";
-import type { InstanceName } from "../cluster/paths.ts";
+import type { GivenName } from "../cluster/paths.ts";
 import { RegistryError } from "../errors.ts";
 import { endsWithin, sleep } from "../lib/clock.ts";
 import { soon } from "../lib/timers.ts";
@@ -21,7 +21,7 @@ import { Deadline, deferred, until } from "../lib/waiting.ts";
 import { isRefusal, Trouble } from "../refusals.ts";
 import type { CallOptions, DeclarationChange, Instance, RegisterResponse } from "../types.ts";
 import { awaitConsumers, warnOfConsumers } from "./drain.ts";
-import { checkEveryMs, healthStatus, type HealthCheck } from "./health.ts";
+import { checkEveryMs, healthStatus, warmUp, type HealthCheck } from "./health.ts";
 import { Lease } from "./lease.ts";
 import { onClosing, type ListeningServer } from "./listening-server.ts";
 import { keepPresence } from "./presence.ts";
@@ -75,7 +75,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   /** Not for users: what a stop needs. */
   readonly leaver: Leaver;
   readonly #parts: RegistrationParts;
-  readonly #name: InstanceName;
+  readonly #name: GivenName;
   readonly #wanted: Wanted;
   readonly #reconciler: Reconciler;
   #state: RegistrationState = "registering";
@@ -97,7 +97,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   readonly #removalRefused = new AbortController();
 
   /** Not for users: `Registry.register` makes and registers it. */
-  constructor(parts: RegistrationParts, name: InstanceName, declaration: DeclarationChange) {
+  constructor(parts: RegistrationParts, name: GivenName, declaration: DeclarationChange) {
     super();
     const { server, cluster, health } = parts;
     // Any number of calls may wait.
@@ -137,7 +137,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   get namespace(): string {
-    return this.#name.namespace;
+    return this.#instance?.namespace ?? this.#name.namespace ?? "default";
   }
 
   get service(): string {
@@ -208,10 +208,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     if (isFinal(error)) throw error.status === null ? error.cause : error;
     if (error !== undefined) this.emit("waiting", error);
     const { ownHost } = this.#parts;
-    if (health)
-      void this.#repeat(
-        async () => (this.#wanted.health = await healthStatus(health, this.#parts.background.clock)),
-      );
+    if (health) void this.#followHealth(health);
     if (ownHost) void this.#repeat(async () => this.#wanted.moved(await ownHost()));
   }
 
@@ -378,6 +375,21 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     this.#state = "superseded";
   }
 
+  /** Never rejects. */
+  async #followHealth(health: HealthCheck): Promise<void> {
+    const { clock } = this.#parts.background;
+    const { signal } = this.#stop;
+    const ask = async () => (this.#wanted.health = await healthStatus(health, clock));
+    const endsAt = clock.now() + warmUp.forMs;
+    while (this.#wanted.health !== "up" && clock.now() < endsAt && !signal.aborted) {
+      const before = this.#wanted.health;
+      await sleep(clock, warmUp.everyMs, signal).then(ask, () => {});
+      // Waking also ends the pause after a failed write.
+      if (this.#wanted.health !== before) this.#reconciler.wake();
+    }
+    await this.#repeat(ask);
+  }
+
   /** Looks at something that changes by itself, until the registration is closed. Never rejects. */
   async #repeat(look: () => Promise<unknown>): Promise<void> {
     const { signal } = this.#stop;
@@ -400,7 +412,11 @@ export class Registration extends EventEmitter<RegistrationEvents> {
       this.#stop.signal,
     );
     // An application that has closed the registration does not want to wait.
-    if (!this.#stop.signal.aborted) (limits.observer?.waited ?? warnOfConsumers)(this.#name, last);
+    if (!this.#stop.signal.aborted)
+      (limits.observer?.waited ?? warnOfConsumers)(
+        { ...this.#name, namespace: this.#name.namespace ?? "default" },
+        last,
+      );
     return true;
   }
 

@@ -8,13 +8,13 @@ import { fullJitter } from "../../base/lib/backoff.ts";
 import type { Answer, Call } from "../cluster/cluster-client.ts";
 import type { Cancel, Clock } from "../lib/clock.ts";
 import { RegistryError, type RegistryErrorCode } from "../errors.ts";
-import { namedNamespace, type InstanceName } from "../cluster/paths.ts";
+import type { GivenName } from "../cluster/paths.ts";
 import { asRegistryError } from "../refusals.ts";
 import type { RenewalOutcome, RenewalsResponse } from "../types.ts";
 
 /** A lease to be renewed. The renewer asks its owner for the current values, and reports the result to it. */
 export interface Renewable {
-  readonly name: InstanceName;
+  readonly name: GivenName;
   readonly incarnation: () => number;
   readonly ttlMs: () => number;
   /** 0 to 1; undefined when unknown. */
@@ -134,7 +134,6 @@ export class Renewer {
         body: {
           renewals: group.map(([lease]) => ({
             ...lease.name,
-            namespace: namedNamespace(lease.name.namespace),
             incarnation: lease.incarnation(),
             load: reportsLoad ? lease.load?.() : undefined,
           })),

@@ -5,7 +5,7 @@ import type { Json } from "../../api/types.ts";
 import { clock, sleep } from "../../client/lib/clock.ts";
 import { behindMsMax } from "../../client/cluster/cluster-client.ts";
 import { RegistryError } from "../../client/errors.ts";
-import { servicesPath } from "../../client/cluster/paths.ts";
+import { namedNamespace, servicesPath } from "../../client/cluster/paths.ts";
 import type { Registry } from "../../client/registry.ts";
 import type { Instance } from "../../client/types.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
@@ -61,7 +61,7 @@ export class RollcallSide implements Target<LinkedInstance> {
     const watch = async (over: AbortSignal): Promise<void> => {
       let isCaughtUp = false;
       const entries = new Map<string, InstanceEntry>();
-      for await (const event of registry.watch({ namespace, signal: over })) {
+      for await (const event of registry.watch({ namespace: namedNamespace(namespace), signal: over })) {
         if (event.type === "sync" && event.staleMs > behindMsMax) continue;
         heardAt = clock.now();
         const instances = event.type === "snapshot" ? Object.values(event.services).flat() : [];

@@ -1,6 +1,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { Registry } from "../../../src/client/registry.ts";
 import { RegistryError } from "../../../src/client/errors.ts";
 import type { ListeningServer } from "../../../src/client/provider/listening-server.ts";
 import type { Registration } from "../../../src/client/provider/registration.ts";
@@ -370,4 +371,29 @@ test("closing the client deregisters everything", async () => {
   await registry.close();
   expect([fake.get("echo", "e1"), fake.get("other", "o1")]).toEqual([undefined, undefined]);
   await expect(registry.register({ service: "echo", port: 80 })).rejects.toMatchObject({ code: "closed" });
+});
+
+test("a provider that warms up is listed as up within 250 ms, and then asked every 5 s", async () => {
+  const clock = new HandClock();
+  const { fake, registry } = await start(1, {}, { clock });
+  const askedAt: number[] = [];
+  await registry.register({
+    service: "echo",
+    id: "e1",
+    port: 80,
+    health: () => askedAt.push(clock.now()) > 2,
+  });
+  await clock.advance(500);
+  await expect.poll(() => fake.get("echo", "e1")?.status).toBe("up");
+  await clock.advance(5_000);
+  expect(askedAt).toEqual([0, 250, 500, 5_500]);
+});
+
+test("a health check that never passes is asked every 5 s after the first minute", async () => {
+  const clock = new HandClock();
+  await using registry = new Registry({ addresses: {}, deregisterOnExit: false }, { clock });
+  const askedAt: number[] = [];
+  await registry.register({ service: "echo", port: 80, health: () => askedAt.push(clock.now()) < 0 });
+  await clock.advance(70_000);
+  expect(askedAt.slice(-4)).toEqual([59_750, 60_000, 65_000, 70_000]);
 });
