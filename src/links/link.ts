@@ -33,6 +33,7 @@ import { reportOf, unacknowledgedIn, type WorkerState } from "./report.ts";
 import type { LinkSettings } from "./settings.ts";
 import { untilFirstEnds } from "./tasks.ts";
 import type { LinkContext } from "./context.ts";
+import { checkEnds } from "./ends.ts";
 import { Wiring } from "./wiring.ts";
 
 /** A standby takes over within this time after the working process has died. */
@@ -64,6 +65,12 @@ export class LinkProcess {
     let registration: Registration | undefined;
     try {
       const record = await this.#patiently(signal, async () => {
+        await checkEnds(
+          this.#context,
+          this.#settings,
+          (await readRecord(registry, name, signal))?.settings,
+          signal,
+        );
         await createRecord(registry, name, await recordFor(registry, name, this.#settings, signal), signal);
         // Another process may have created it first.
         return recordFor(registry, name, this.#settings, signal);

@@ -12,11 +12,13 @@ export async function whenListed(
   work: () => Promise<void>,
 ): Promise<void> {
   const workWhenListed = async (over: AbortSignal): Promise<void> => {
-    // The attempts go through the hosts of a URL.
-    const givenUpAt = clock.now() + 5_000;
+    let givenUpAt = Number.POSITIVE_INFINITY;
     for (; sides.some(({ listing }) => listing.outage !== null); await sleep(clock, 20, over)) {
       const failed = sides.find(({ listing, wasTried }) => wasTried && listing.outage !== null);
-      if (failed !== undefined && clock.now() > givenUpAt)
+      if (failed === undefined) continue;
+      // The next attempts go through the other hosts of a URL.
+      givenUpAt = Math.min(givenUpAt, clock.now() + 5_000);
+      if (clock.now() > givenUpAt)
         throw new LinkError(`${failed.side.name} cannot be read: ${failed.listing.outage?.reason}`);
     }
     await work();

@@ -12,6 +12,7 @@ import { rollcall } from "../base/lib/own-command.ts";
 import { readRecord, recordFor, type LinkRecord } from "./record.ts";
 import { isLinkName, type LinkSettings } from "./settings.ts";
 import type { LinkContext } from "./context.ts";
+import { checkEnds } from "./ends.ts";
 import { Wiring } from "./wiring.ts";
 
 export interface Step {
@@ -28,6 +29,7 @@ export async function dryRun(
   settings: LinkSettings,
   signal: AbortSignal,
 ): Promise<readonly Step[]> {
+  await checkEnds(context, settings, undefined, signal);
   const record = await recordFor(context.registry, context.name, settings, signal);
   const wiring = new Wiring(context, record);
   const steps: Step[] = [];

@@ -12,7 +12,7 @@ import {
   type TlsOptions,
 } from "../client/cluster/transport.ts";
 import { linesOf } from "../client/discovery/watch.ts";
-import { httpUrls, type Address } from "./address.ts";
+import { httpUrls, type Address, type Kind } from "./address.ts";
 import type { Refusal } from "./side.ts";
 
 /** Where a registry is, and how to authenticate there. */
@@ -22,7 +22,24 @@ export interface Remote {
   readonly user: string;
   /** The token or password; null for none. Ask each time, because it may be rotated. */
   readonly secret: () => Promise<string | null>;
+  readonly end?: End;
 }
+
+/** What a process knows of one end of its link. See `ends.ts`. */
+export interface End {
+  readonly isGateway: boolean;
+  /** New connections begin at this host, so that they do not repeat the failures of earlier ones. */
+  hostIndex: number;
+  /** `cluster`: the id that the host has named; null if it is no Rollcall. Throws a LinkError if the host is wrong. */
+  check(host: string, cluster: string | null, signal: AbortSignal): Promise<void>;
+  thisCluster(
+    consistency: "local" | "linearizable",
+    signal: AbortSignal,
+  ): Promise<{ readonly cluster: string; readonly revision: number }>;
+}
+
+/** The response exceeds what a link holds in memory. */
+export class TooLarge extends Error {}
 
 export interface Request {
   readonly method?: MemberRequest["method"];
@@ -40,24 +57,49 @@ export type Authorization = (signal: AbortSignal) => Promise<Readonly<Record<str
 
 const timeoutMs = 10_000;
 
+/** Cheap, and open without credentials. Only the headers of the response matter. */
+const probePaths: Partial<Record<Kind, string>> = {
+  consul: "/v1/status/leader",
+  etcd: "/version",
+  eureka: "/eureka/apps/ROLLCALL",
+  nacos: "/nacos/v1/console/health/liveness",
+};
+
 export class RemoteHttp {
   readonly #urls: readonly string[];
   readonly #transport: HttpTransport;
   readonly #authorization: Authorization;
-  #current = 0;
+  readonly #end: End | undefined;
+  readonly #probePath: string | undefined;
+  #current: number;
+  /** Whether the host must say who it is before it gets a write, or this cluster's token. */
+  #isDoubted: boolean;
 
-  constructor({ address, tls }: Remote, authorization: Authorization = async () => ({})) {
+  constructor({ address, tls, end }: Remote, authorization: Authorization = async () => ({})) {
     this.#urls = httpUrls(address);
+    this.#end = end;
+    this.#probePath = end && probePaths[address.kind];
+    this.#current = (end?.hostIndex ?? 0) % this.#urls.length;
+    // A side reads before it writes, so the first response of the other registry comes in time.
+    this.#isDoubted = end?.isGateway === true;
     this.#transport = new HttpTransport({ tls, clientName: "link", keepsProcessAlive: true });
     this.#authorization = authorization;
   }
 
   /** Resolves with any status. After a failure, the next request goes to the next host. */
   async ask(request: Request): Promise<MemberResponse> {
-    const exchange = await this.#exchange(request);
-    const response = await this.#transport.request(exchange).catch((error) => this.#failed(exchange, error));
-    if (response.status > 500) this.#leave(exchange);
-    return response;
+    return this.#send(await this.#exchange(request), request.signal);
+  }
+
+  /** Rejects with a LinkError if the present host is wrong for its end. */
+  async checkHost(signal: AbortSignal): Promise<void> {
+    const [server, path] = [this.#urls[this.#current]!, this.#probePath];
+    if (path !== undefined)
+      await this.#send(
+        { method: "GET", server, path, headers: {}, timeoutMs, signal: AbortSignal.any([signal]) },
+        signal,
+      );
+    if (server === this.#urls[this.#current]) this.#isDoubted = false;
   }
 
   /** Rejects unless the response is a success of this shape. */
@@ -89,6 +131,7 @@ export class RemoteHttp {
     };
     try {
       heard();
+      await this.#checkSender(exchange, response, request.signal);
       if (response.status !== 200) throw unexpected(request, await readResponse(response, exchange));
       for await (const line of linesOf(response.body, heard)) yield checked(request, line, schema);
     } catch (error) {
@@ -104,6 +147,28 @@ export class RemoteHttp {
     this.#transport.close();
   }
 
+  async #send(exchange: MemberRequest, signal: AbortSignal): Promise<MemberResponse> {
+    try {
+      const response = await this.#transport.request(exchange);
+      await this.#checkSender(exchange, response, signal);
+      if (response.status >= 500) this.#leave(exchange);
+      return response;
+    } catch (error) {
+      return this.#failed(exchange, error);
+    }
+  }
+
+  async #checkSender(
+    { server }: MemberRequest,
+    { status, headers }: Pick<MemberResponse, "status" | "headers">,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const cluster = headers["rollcall-cluster"]?.toString() ?? null;
+    // A member that is starting has no id yet, and a failure may come from a proxy.
+    if (cluster === "" || (cluster === null && status >= 300 && status !== 404)) return;
+    await this.#end?.check(server.replace(/^\w+:\/\//, ""), cluster, signal);
+  }
+
   async #exchange({
     method = "GET",
     path,
@@ -112,6 +177,8 @@ export class RemoteHttp {
     waitMs = 0,
     signal,
   }: Request): Promise<MemberRequest> {
+    const credentials = await this.#authorization(signal);
+    for (let left = this.#urls.length; this.#isDoubted && left > 0; left -= 1) await this.checkHost(signal);
     const isForm = body instanceof URLSearchParams;
     return {
       method,
@@ -119,7 +186,7 @@ export class RemoteHttp {
       headers: {
         accept: "application/json",
         ...(isForm && { "content-type": "application/x-www-form-urlencoded;charset=UTF-8" }),
-        ...(await this.#authorization(signal)),
+        ...credentials,
         ...headers,
       },
       server: this.#urls[this.#current]!,
@@ -131,12 +198,20 @@ export class RemoteHttp {
   }
 
   #failed(exchange: MemberRequest, error: unknown): never {
-    if (exchange.signal?.aborted !== true) this.#leave(exchange);
+    if (error instanceof TransportError && error.kind === "too_large")
+      throw new TooLarge(`${exchange.server}: ${error.reason}`);
+    if (exchange.signal?.aborted !== true) {
+      this.#isDoubted = true;
+      this.#leave(exchange);
+    }
     throw error instanceof TransportError ? new Error(`${exchange.server}: ${error.reason}`) : error;
   }
 
   #leave({ server }: MemberRequest): void {
-    if (this.#urls[this.#current] === server) this.#current = (this.#current + 1) % this.#urls.length;
+    if (this.#urls.length === 1 || this.#urls[this.#current] !== server) return;
+    this.#current = (this.#current + 1) % this.#urls.length;
+    this.#isDoubted = true;
+    if (this.#end !== undefined) this.#end.hostIndex = this.#current;
   }
 }
 
@@ -154,7 +229,8 @@ export function bodyOf<Schema extends z.ZodType>(
 }
 
 /** Of Consul, and of Nacos' embedded database under parallel writes. */
-const passingFailure = /no cluster leader|lock could not be obtained/i;
+const passingFailure =
+  /no cluster leader|no known consul servers|no path to datacenter|rpc error getting client|lock could not be obtained/i;
 
 /** Consul and Nacos refuse invalid values with 500. */
 export function refusalOf(request: Request, response: MemberResponse): Refusal {

@@ -17,6 +17,7 @@ import { ConsulApi } from "./sides/consul-api.ts";
 import { consulNodeOf } from "./sides/consul.ts";
 import { NacosApi } from "./sides/nacos-api.ts";
 import type { LinkContext } from "./context.ts";
+import { otherRegistryOf } from "./ends.ts";
 import type { Source } from "./side.ts";
 
 /** One sentence for each right that is missing, or that could not be tested. */
@@ -145,10 +146,10 @@ function onConfigurations({ gateway, namespace, keys }: LinkSettings): readonly 
 }
 
 /** Nacos checks a right before the parameters. These requests lack a required one, so they change nothing. */
-async function missingAtNacos({ credentials }: LinkContext, settings: LinkSettings, signal: AbortSignal) {
-  const address = parseAddress(settings.url);
-  if (address.kind !== "nacos") return [];
-  const api = new NacosApi({ ...credentials, address });
+async function missingAtNacos(context: LinkContext, settings: LinkSettings, signal: AbortSignal) {
+  const remote = otherRegistryOf(context, settings.url);
+  if (remote.address.kind !== "nacos") return [];
+  const api = new NacosApi(remote);
   const place = { namespaceId: api.namespace, tenant: api.namespace };
   const isExporting = settings.direction !== "in";
   const hasGateway = settings.gateway !== null;
@@ -180,14 +181,14 @@ export interface ConsulRule {
 }
 
 async function missingAtConsul(
-  { credentials }: LinkContext,
+  context: LinkContext,
   { url }: LinkSettings,
   rules: readonly ConsulRule[],
   signal: AbortSignal,
 ) {
-  const address = parseAddress(url);
-  if (address.kind !== "consul") return [];
-  const api = new ConsulApi({ ...credentials, address });
+  const remote = otherRegistryOf(context, url);
+  if (remote.address.kind !== "consul") return [];
+  const api = new ConsulApi(remote);
   try {
     return (await deniedAtConsul(api, rules, signal)) ?? [];
   } finally {

@@ -21,7 +21,8 @@ import { ConsulApi } from "./sides/consul-api.ts";
 import { NacosApi } from "./sides/nacos-api.ts";
 import { namespacesOf, servicesWithOwnSettings } from "./sides/nacos-survey.ts";
 import type { LinkContext } from "./context.ts";
-import { gatewayOf, Wiring } from "./wiring.ts";
+import { gatewayOf, otherRegistryOf } from "./ends.ts";
+import { Wiring } from "./wiring.ts";
 
 export async function survey(context: LinkContext, record: LinkRecord, signal: AbortSignal): Promise<Survey> {
   const surveyor = new Surveyor(context, record, signal);
@@ -47,7 +48,7 @@ class Surveyor {
   constructor(context: LinkContext, record: LinkRecord, signal: AbortSignal) {
     this.#context = context;
     this.#record = record;
-    this.#remote = { ...context.credentials, address: parseAddress(record.settings.url) };
+    this.#remote = otherRegistryOf(context, record.settings.url);
     this.#signal = signal;
   }
 

@@ -4,8 +4,9 @@ import { clock } from "../client/lib/clock.ts";
 import { Registry } from "../client/registry.ts";
 import type { KeysDirection } from "../api/diagnosis/links.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";
-import { httpUrls, isSameRegistry, parseAddress } from "./address.ts";
+import { httpUrls, isSameRegistry } from "./address.ts";
 import type { LinkContext } from "./context.ts";
+import { gatewayOf, otherRegistryOf } from "./ends.ts";
 import { Failover } from "./failover.ts";
 import { Flow, Followed, type FlowParts } from "./flow.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "./instances.ts";
@@ -28,13 +29,6 @@ import { NacosSide } from "./sides/nacos.ts";
 import { RollcallSide } from "./sides/rollcall.ts";
 import { ZooKeeperSide } from "./sides/zookeeper.ts";
 
-/** This cluster's port for the other registry's protocol. */
-export function gatewayOf({ token }: LinkContext, url: string, namespace: string): Remote {
-  const given = parseAddress(url);
-  const address = given.kind === "nacos" ? { ...given, path: given.path || namespace } : given;
-  return { address, tls: {}, user: "link", secret: async () => token };
-}
-
 type Writable<Value> = Followed<Value, Target<Value>>;
 type AnyFlow = Flow<LinkedInstance> | Flow<Key>;
 
@@ -55,7 +49,7 @@ export class Wiring {
   /** No I/O. */
   constructor(context: LinkContext, record: LinkRecord) {
     const { mark, settings } = record;
-    const remote = { ...context.credentials, address: parseAddress(settings.url) };
+    const remote = otherRegistryOf(context, settings.url);
     const { kind } = remote.address;
     const { pollMs, keys } = settings;
     this.#context = context;

@@ -249,7 +249,7 @@ export async function expectReturnAfterEdit(old: NacosAt, edit: Parameters): Pro
   const origins = async (side: NacosAt) =>
     (await side.instances(name.serviceName)).map(({ metadata }) => metadata["rollcall-origin"]);
   await home.ask("POST", "ns/instance", registration);
-  await expectSoon(() => origins(old)).toEqual(["old@c-test"]);
+  await expectSoon(() => origins(old)).toEqual([expect.stringMatching(/^old@c-test/)]);
   const [copy] = await old.instances(name.serviceName);
   const path = (await old.isVersion3()) ? "v3/admin/ns/instance" : "ns/instance";
   await old.ask("PUT", path, {

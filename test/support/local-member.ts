@@ -35,7 +35,7 @@ type Listener = (events: readonly RegistryEvent[]) => void;
 
 export class LocalMember implements RegistryMember {
   readonly id: string;
-  readonly clusterId = "c-test";
+  clusterId = "c-test";
   readonly version = "0.0.0-test";
   clientUrl = "http://127.0.0.1:7401";
   registry = new Machine();

@@ -1,12 +1,12 @@
 /** A small ZooKeeper client: one session, continued at any server, with pipelined requests and pings. */
 
 import { once } from "node:events";
-import { connect, type Socket } from "node:net";
-import { connect as connectTls } from "node:tls";
+import type { Socket } from "node:net";
 import { connectionFailure } from "../../base/lib/connection-failure.ts";
 import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
 import { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import type { Remote } from "../remote.ts";
+import { checkZooKeeper, connectTo } from "./zookeeper-identity.ts";
 
 /** https://github.com/apache/zookeeper/blob/master/zookeeper-server/src/main/java/org/apache/zookeeper/ZooDefs.java */
 export const operations = {
@@ -17,6 +17,7 @@ export const operations = {
   setData: 5,
   getAcl: 6,
   getChildren: 8,
+  sync: 9,
   ping: 11,
   multi: 14,
   auth: 100,
@@ -55,12 +56,14 @@ const newIdentity: Identity = { id: 0n, password: Buffer.alloc(16) };
 export class ZooKeeperSession {
   readonly #remote: Remote;
   #identity = newIdentity;
-  #attempts = 0;
+  #attempts: number;
+  #opening = new AbortController();
   #connection: Promise<Connection> | null = null;
   #socket: Socket | null = null;
 
   constructor(remote: Remote) {
     this.#remote = remote;
+    this.#attempts = remote.end?.hostIndex ?? 0;
   }
 
   /** The present connection, or a new one. Watches end with their connection. */
@@ -82,14 +85,19 @@ export class ZooKeeperSession {
 
   /** The session lives on until its timeout, and so do its nodes. */
   disconnect(): void {
+    this.#opening.abort();
     this.#socket?.destroy();
   }
 
   async #open(host: HostAndPort): Promise<Connection> {
-    const { address, tls, user, secret } = this.#remote;
-    const socket = (this.#socket = address.isTls ? connectTls({ ...host, ...tls }) : connect(host));
+    const { address, user, secret, end } = this.#remote;
+    const { signal } = (this.#opening = new AbortController());
+    await checkZooKeeper(this.#remote, host, signal);
+    signal.throwIfAborted();
+    const socket = (this.#socket = connectTo(this.#remote, host));
     const connection = new Connection(socket.setNoDelay(), hostAndPort(host));
-    // It names no zxid, so that a server which has lost its data says that the session has expired.
+    // It names no zxid, so that a server which has lost its data says that the session has expired. A server that
+    // is behind accepts it too, so `sync` must come before the first read.
     const { id, password } = this.#identity;
     const granted = await connection.shakeHands(
       new JuteWriter().int(0).long(0).int(sessionMs).long(id).buffer(password).boolean(false),
@@ -103,6 +111,7 @@ export class ZooKeeperSession {
     }
     this.#identity = { id: granted.long(), password: Buffer.from(granted.buffer()) };
     connection.start(this.#identity.id, Math.min(pingMs, timeoutMs / 3));
+    if (end !== undefined) end.hostIndex = address.hosts.indexOf(host);
     const digest = await secret();
     if (digest === null) return connection;
     const { error } = await connection.ask("auth", (body) =>
@@ -167,6 +176,19 @@ export class Connection {
     const ping = new JuteWriter().int(numbers.ping).int(operations.ping).frame();
     const timer = setInterval(() => this.#socket.write(ping), pingEveryMs);
     void this.ended.then(() => clearInterval(timer));
+  }
+
+  /** Afterwards the server has every write that its leader had. A server that cannot catch up loses the connection. */
+  async sync(): Promise<void> {
+    const leave = (): void => void this.#socket.destroy(new Error("it does not catch up with its leader"));
+    const timer = setTimeout(leave, silenceMs);
+    const { error } = await this.ask("sync", (request) => request.text("/")).finally(() =>
+      clearTimeout(timer),
+    );
+    if (error === errors.none) return;
+    if (error === errors.noAuth) throw new Error("access is denied. Give credentials");
+    leave();
+    throw await this.ended;
   }
 
   /** Rejects only when the connection ends. */

@@ -2,7 +2,15 @@
 
 import type { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import { linkSessionsPath } from "../../base/lib/link-marks.ts";
-import { copyOfKey, isPersistent, isShared, keyEntry, type Key, type KeyEntry, type KeySide } from "../keys.ts";
+import {
+  copyOfKey,
+  isPersistent,
+  isShared,
+  keyEntry,
+  type Key,
+  type KeyEntry,
+  type KeySide,
+} from "../keys.ts";
 import type { Remote } from "../remote.ts";
 import type { Listener, Owner, Put, Refusal } from "../side.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
@@ -70,6 +78,7 @@ export class ZooKeeperSide implements KeySide {
     signal.addEventListener("abort", stop);
     const connection = await this.#session
       .connection()
+      .then((opened) => opened.sync().then(() => opened))
       .finally(() => signal.removeEventListener("abort", stop));
     const children = new Map<string, readonly string[]>();
     const changed = new Set(this.#settings.prefixes);
@@ -251,6 +260,7 @@ export class ZooKeeperSide implements KeySide {
 
   async lacks(path: string): Promise<boolean> {
     const connection = await this.#session.connection();
+    await connection.sync();
     const { error } = await connection.ask("getData", (request) => request.text(path).boolean(false));
     return error === errors.noNode;
   }

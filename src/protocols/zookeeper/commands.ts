@@ -50,8 +50,15 @@ export async function runCommand(command: string, facts: ServerFacts): Promise<s
       return "imok";
     case "isro":
       return isServing(member) ? "rw" : "null";
-    case "envi":
-      return `Environment:\n${lines("=", { "zookeeper.version": version, "host.name": hostname() })}`;
+    case "envi": {
+      // A link checks its gateway by the cluster's id.
+      const values = {
+        "zookeeper.version": version,
+        "host.name": hostname(),
+        "rollcall.cluster": member.clusterId,
+      };
+      return `Environment:\n${lines("=", values)}`;
+    }
     case "conf": {
       const { timeoutMsMin: minSessionTimeout, timeoutMsMax: maxSessionTimeout } = sessionLimits;
       return lines("=", { clientPort, minSessionTimeout, maxSessionTimeout, serverId: member.id });

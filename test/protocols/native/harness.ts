@@ -56,8 +56,14 @@ export interface Served {
 /** `gateways`: endpoints beside those of the HTTP API. */
 export type ServeOptions = Partial<CoreOptions & HttpServerOptions & { readonly gateways: readonly Route[] }>;
 
+let clustersInTest = 0;
+
+/** Each is a cluster of its own. The first of a test has the id `c-test`. */
 export async function serve(options: ServeOptions = {}): Promise<Served> {
   const member = new LocalMember();
+  clustersInTest += 1;
+  if (clustersInTest > 1) member.clusterId += `-${clustersInTest}`;
+  onTestFinished(() => void (clustersInTest = 0));
   const served = await serveNothing(options);
   served.core.setMember(member);
   return { ...served, member };
