@@ -5,7 +5,7 @@ import { clock, sleep } from "../client/lib/clock.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import { reasonOf } from "./link-error.ts";
 import { Listing } from "./listing.ts";
-import { Reconciler, type Plan, type Rules } from "./reconciler.ts";
+import { Reconciler, type Plan, type Planner, type Rules } from "./reconciler.ts";
 import { keepAliveMs, type Listener, type Source, type Target } from "./side.ts";
 import { Bell, untilFirstEnds } from "./tasks.ts";
 
@@ -13,7 +13,7 @@ const retryBounds = { firstMs: 200, maxMs: 3_000 };
 /** Every side is listed again this often, in case its stream has silently lost a change. */
 const relistMs = 300_000;
 /** Writes of one plan. A first copy takes several plans, so later changes do not wait for all of it. */
-const writesMax = 1_000;
+export const writesMax = 1_000;
 /** Doubts, retries and failovers end without any change of a listing. */
 const replanMs = { waiting: 1_000, idle: 30_000 };
 
@@ -23,7 +23,12 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
   readonly listing: Listing<Value>;
   readonly #logger: Logger;
   readonly #bells: Bell[] = [];
+  readonly #relistBell = new Bell();
   #hasFailed = false;
+  /** Counts the calls of `side.follow`, and names the last one that has listed. */
+  readonly #rounds = { begun: 0, listed: 0 };
+  /** How often the side has begun to fail. */
+  outages = 0;
 
   constructor(side: Side, keepMs: number, logger: Logger) {
     this.side = side;
@@ -37,6 +42,21 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
     return this.#hasFailed || this.listing.entries !== null;
   }
 
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  /** Resolves when the side has been listed anew, or for the first time. `follow` must be running. */
+  async relist(signal: AbortSignal): Promise<void> {
+    const outdated = this.listing.entries === null ? 0 : this.#rounds.begun;
+    for (let endedAt = -1; this.#rounds.listed <= outdated; await sleep(clock, 20, signal)) {
+      // A round that goes on after an outage may never list, so it is ended too.
+      if (this.listing.outage !== null || endedAt === this.outages) continue;
+      endedAt = this.outages;
+      this.#relistBell.ring();
+    }
+  }
+
   ringOnChange(bell: Bell): void {
     this.#bells.push(bell);
   }
@@ -45,9 +65,10 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
   async follow(signal: AbortSignal): Promise<void> {
     for (let failures = 0; ;) {
       const untilRelist = async (over: AbortSignal): Promise<void> => {
-        do await sleep(clock, relistMs, over);
+        do await this.#relistBell.wait(relistMs, over);
         while (this.listing.outage !== null);
       };
+      this.#rounds.begun += 1;
       try {
         await untilFirstEnds(signal, [(over) => this.side.follow(this.#listener, over), untilRelist]);
       } catch (error) {
@@ -62,6 +83,7 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
   readonly #listener: Listener<Value> = {
     listed: (entries) => {
       this.#heard(true);
+      this.#rounds.listed = this.#rounds.begun;
       this.listing.listed(entries, clock.now());
     },
     changed: (entries, removedIds) => {
@@ -70,6 +92,7 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
     },
     failed: (reason) => {
       if (!this.#hasFailed) this.#logger.warn({ reason }, "side cannot be read");
+      if (!this.#hasFailed) this.outages += 1;
       this.#hasFailed = true;
       this.listing.failed(reason, clock.now());
     },
@@ -87,12 +110,14 @@ export interface FlowParts<Value> {
   readonly name: string;
   readonly source: Followed<Value>;
   readonly target: Followed<Value, Target<Value>>;
-  readonly rules: Rules<Value>;
+  readonly rules: Rules<Value> | Planner<Value>;
   readonly logger: Logger;
-  /** Called when this process starts to plan. */
+  /** Loads what the flow has stored. Both sides are listed anew before. */
   readonly prepare?: (signal: AbortSignal) => Promise<void>;
   readonly beforePlan?: (now: number) => void;
   readonly beforeWrite?: (plan: Plan<Value>, signal: AbortSignal) => Promise<void>;
+  /** Instead of the target's own. */
+  readonly remove?: Target<Value>["remove"];
 }
 
 /** One kind of entry, copied in one direction. */
@@ -105,7 +130,7 @@ export class Flow<Value> {
   failure: { readonly since: number; readonly reason: string } | null = null;
   readonly written = { put: 0, remove: 0 };
   readonly #parts: FlowParts<Value>;
-  readonly #reconciler: Reconciler<Value>;
+  readonly #reconciler: Planner<Value>;
   readonly #logger: Logger;
   readonly #bell = new Bell();
 
@@ -114,10 +139,16 @@ export class Flow<Value> {
     this.name = name;
     this.target = target;
     this.#parts = parts;
-    this.#reconciler = new Reconciler(source.listing, target.listing, rules);
+    this.#reconciler = "plan" in rules ? rules : new Reconciler(source.listing, target.listing, rules);
     this.#logger = logger.child({ flow: name });
     source.ringOnChange(this.#bell);
     target.ringOnChange(this.#bell);
+  }
+
+  /** The flow counts as copying until its next plan. */
+  replan(): void {
+    this.lastPlan = null;
+    this.#bell.ring();
   }
 
   /** What `run` would write now. */
@@ -152,11 +183,18 @@ export class Flow<Value> {
   }
 
   async #copy(signal: AbortSignal): Promise<void> {
-    let isPrepared = false;
-    for (let failures = 0; ;) {
+    const { source, target, prepare } = this.#parts;
+    // After an outage, this cluster may come back from a backup. Its older keys must then meet its older ledger.
+    const restarts = (): number => (source.side.isHome ? source.outages : 0);
+    for (let failures = 0, preparedAt = -1; ;) {
       try {
-        if (!isPrepared) await this.#parts.prepare?.(signal);
-        isPrepared = true;
+        while (prepare !== undefined && preparedAt !== restarts()) {
+          const at = restarts();
+          this.lastPlan = null;
+          await Promise.all([source.relist(signal), target.relist(signal)]);
+          await prepare(signal);
+          preparedAt = at;
+        }
         const startedAt = clock.now();
         const plan = this.#plan();
         const planMs = clock.now() - startedAt;
@@ -197,7 +235,7 @@ export class Flow<Value> {
       this.written.put += refusals.filter((refusal) => refusal === null).length;
     }
     if (removals.length > 0) {
-      const refusals = await side.remove(removals, signal);
+      const refusals = await (this.#parts.remove?.(removals, signal) ?? side.remove(removals, signal));
       for (const [i, copy] of removals.entries())
         this.#reconciler.removalDone(copy, refusals[i] ?? null, clock.now());
       this.written.remove += refusals.filter((refusal) => refusal === null).length;

@@ -4,9 +4,8 @@
  */
 
 import { hash } from "node:crypto";
-import { isDeepStrictEqual } from "node:util";
+import { isIP } from "node:net";
 import { sorted } from "./instances.ts";
-import type { Ledger } from "./ledger.ts";
 import type { Listing } from "./listing.ts";
 import { providerOf, type Provider } from "./provider-keys.ts";
 import { remembered, type Rules } from "./reconciler.ts";
@@ -72,25 +71,32 @@ function digestOfKey({ name, facts, bytes, details }: Key): string {
 }
 
 /** The ledgers of earlier releases have this digest. */
-const digestWithExtras = remembered((key: Key): string => {
+export function digestWithExtras(key: Key): string {
   const fields = Object.entries({ ...key.details, ...key.extras }).filter(([, value]) => value !== "");
   return digestOfKey({ ...key, details: fields.length === 0 ? undefined : sorted(fields) });
-});
+}
 
-function haveOtherExtras(left: Key, right: Key | undefined): boolean {
-  return (
-    left.extras !== undefined && right?.extras !== undefined && !isDeepStrictEqual(left.extras, right.extras)
-  );
+interface Selection {
+  /** Whether a provider's key is copied. An unreadable key may be one, and comes without a provider. */
+  isProvider(key: Key): boolean;
+  /** Whether a key without a lease is copied as a persistent key. */
+  isCopiedKey(key: Key): boolean;
 }
 
 /** Providers' keys are copied under the link's lease or session, which also marks them. */
-export function providerRules(isSelected: (key: Key, provider: Provider) => boolean): Rules<Key> {
+export function providerRules({ isProvider, isCopiedKey }: Selection, target: Listing<Key>): Rules<Key> {
+  const ofProvider = remembered(({ value, owner }: KeyEntry) => {
+    const mayAnnounce = value.provider !== null || (value.isUnreadable && !isCopiedKey(value));
+    return owner === "original" && mayAnnounce && isProvider(value) ? copyOfKey(value) : null;
+  });
   return {
-    copyOf: remembered(({ value, owner }) =>
-      owner === "original" && value.provider !== null && isSelected(value, value.provider)
-        ? copyOfKey(value)
-        : null,
-    ),
+    copyOf: (entry) => {
+      const { id, value } = entry;
+      // With other options, a link took this key for a provider's. The copy loses its lease, so that no reader misses it.
+      const isKeyNow =
+        isPersistent(value) && !value.unsupported && target.entries?.get(id)?.owner === "this link";
+      return isKeyNow && isCopiedKey(value) ? { id, value, digest: "without a lease" } : ofProvider(entry);
+    },
     owns: ({ owner }) => owner === "this link",
     serviceOf: ({ provider }) => provider?.service,
     placeOf: ({ provider }) => provider && `${provider.service} ${provider.address}`,
@@ -99,40 +105,6 @@ export function providerRules(isSelected: (key: Key, provider: Provider) => bool
 
 export function isPersistent({ provider, isLeased }: Key): boolean {
   return provider === null && !isLeased;
-}
-
-/** A persistent key has no room for a mark. It is a copy as long as its content is one that the ledger knows. */
-export function persistentRules(
-  isSelected: (key: Key) => boolean,
-  source: Listing<Key>,
-  ledger: Pick<Ledger, "has">,
-): Rules<Key> {
-  const isMine = (key: Key): boolean => isPersistent(key) && isSelected(key);
-  return {
-    copyOf: remembered(({ value }) => (isMine(value) ? copyOfKey(value) : null)),
-    owns: ({ id, value, digest }) => {
-      const original = source.entries?.get(id);
-      // The reconciler compares only digests, so `onTaken` must see a copy that differs only in its extras.
-      if (!isMine(value) || (original?.digest === digest && haveOtherExtras(value, original.value)))
-        return false;
-      if (ledger.has(digest) || (value.extras !== undefined && ledger.has(digestWithExtras(value))))
-        return true;
-      return value.isBareNode === true && original !== undefined;
-    },
-    placeOf: () => null,
-    onTaken: ({ value, digest }, present) => {
-      if (present.digest === digest)
-        return haveOtherExtras(value, present.value)
-          ? { id: value.name, value, digest: digestOf(digest, value.extras) }
-          : null;
-      // Links of earlier releases copied no details. After a reversal, only the target has them, and it keeps them.
-      const { details } = present.value;
-      if (details !== undefined && ledger.has(digestOfKey({ ...present.value, details: undefined })))
-        return copyOfKey({ ...value, details: value.details ?? details });
-      return { unsupported: "the two sides have different values, and the link wrote neither" };
-    },
-    keepsMassLoss: true,
-  };
 }
 
 /**
@@ -173,8 +145,11 @@ export function isShared(key: Key): boolean {
   return isPersistent(key) && (mayBeShared(key.name) || isMapping(key) || metadataInGroup.test(key.name));
 }
 
-/** Copies what is missing, unites the lists, and removes nothing. */
-export function sharedRules(): Rules<Key> {
+/**
+ * Copies what is missing, unites the lists, and removes nothing. Metadata that one side has changed replaces the value that
+ * both had. `agreed` has the digest of that value by name, and serves both directions.
+ */
+export function sharedRules(agreed = new Map<string, string>()): Rules<Key> {
   const applicationsIn = ({ bytes }: Key): string[] => bytes.toString().split(",").filter(Boolean);
   return {
     copyOf: remembered(({ value }) =>
@@ -182,8 +157,20 @@ export function sharedRules(): Rules<Key> {
     ),
     owns: () => false,
     placeOf: () => null,
-    onTaken: ({ value }, present) => {
-      if (!isMapping(value) || !isShared(present.value)) return null;
+    onTaken: (copy, present) => {
+      const { id, value, digest } = copy;
+      if (present.value.isUnreadable) return copyOfKey(present.value);
+      if (!isShared(present.value)) return null;
+      if (!isMapping(value)) {
+        if (digest === present.digest) agreed.set(id, digest);
+        // The folders of metadata hold the IP address of whichever provider created them.
+        if (digest === agreed.get(id) || isIP(value.bytes.toString()) !== 0) return null;
+        return present.digest === agreed.get(id) || present.value.isBareNode
+          ? copy
+          : {
+              unsupported: "Dubbo's metadata differs. Delete the outdated one, and the link copies the other",
+            };
+      }
       const known = applicationsIn(present.value);
       const missing = applicationsIn(value).filter((application) => !known.includes(application));
       if (missing.length === 0) return null;

@@ -1,6 +1,6 @@
 /**
- * The digests of the persistent keys that a link has copied, each over name and value. They are stored in Rollcall before
- * the keys are written, so that a standby or a restarted link knows which values it may overwrite.
+ * The digests of the persistent keys that a link may replace, each over name and value. They are stored in Rollcall before
+ * the keys are written, so that a standby or a restarted link can go on. `key-reconciler.ts` decides which they are.
  *
  * More tokens may read the ledger than the values. So the stored digests are keyed with a random secret of the link,
  * which outlasts its tokens.
@@ -12,7 +12,12 @@ import { instancesPath, type InstanceName } from "../client/cluster/paths.ts";
 import type { Registry } from "../client/registry.ts";
 import type { ServiceList } from "../client/types.ts";
 import { ledgerService, linkSecretsNamespace, linksNamespace } from "../base/lib/link-marks.ts";
-import { createPermanently, storePermanently } from "./record.ts";
+import type { KeysDirection } from "../api/diagnosis/links.ts";
+import { inParallel } from "../client/lib/in-parallel.ts";
+import type { KnownValues } from "./key-reconciler.ts";
+import { digestWithExtras, type KeyEntry } from "./keys.ts";
+import { digestOf } from "./side.ts";
+import { createPermanently, readRecord, storePermanently } from "./record.ts";
 
 /**
  * Each page is an instance, and holds the digests that begin with one character: about 11,000 of them. All 64 pages
@@ -20,8 +25,8 @@ import { createPermanently, storePermanently } from "./record.ts";
  */
 const digestsPerTag = 1_000;
 const digestChars = 11;
-/** A digest stays this long after both sides have lost it: the echo of a write may still be on its way. */
-const graceMs = 120_000;
+/** The metadata of a page. Without it, the page is of an earlier release, and also has values that were never shared. */
+const exactPage = { exact: "true" };
 /** Until all members are upgraded, they may refuse the secret. The digests have no key meanwhile. */
 const secretRetryMs = 30_000;
 
@@ -37,22 +42,32 @@ export function unlessNoSecret(error: unknown): void {
 export class Ledger {
   readonly #registry: Registry;
   readonly #link: string;
+  readonly #direction: KeysDirection;
   /** Null before the first digest. */
   #secret: string | null = null;
-  /** When each stored digest was last needed. */
-  #neededAt = new Map<string, number>();
+  #stored = new Set<string>();
+  /** The pages that may differ from `#stored`. */
+  readonly #outdated = new Set<string>();
   /** The stored form of the digests that were needed last. Every plan asks for them again. */
   #storedForms = new Map<string, string>();
   #secretRetryAt = -Infinity;
 
-  constructor(registry: Registry, link: string) {
+  constructor(registry: Registry, link: string, direction: KeysDirection) {
     this.#registry = registry;
     this.#link = link;
+    this.#direction = direction;
   }
 
-  /** A digest that is stored without a key counts too. `keep` adds its keyed form, and drops it after the grace time. */
-  has(digest: string): boolean {
-    return this.#neededAt.has(this.#storedForm(digest)) || this.#neededAt.has(digest);
+  /** Whether the link may replace this key of the target. A digest that is stored without a key counts too. */
+  has({ digest, value }: KeyEntry): boolean {
+    return [digest, ...(value.extras === undefined ? [] : [digestWithExtras(value)])]
+      .flatMap((one) => [one, this.#storedForm(one)])
+      .some((form) => this.#stored.has(form) || this.#stored.has(this.#expectedForm(form)));
+  }
+
+  /** It stays on the page of its digest, so that one write turns an expected value into a shared one. */
+  #expectedForm(form: string): string {
+    return form[0] + digestOf(this.#direction, form).slice(1);
   }
 
   #storedForm(digest: string): string {
@@ -76,7 +91,7 @@ export class Ledger {
     }
   }
 
-  async load(now: number, signal: AbortSignal): Promise<void> {
+  async load(signal: AbortSignal): Promise<void> {
     await this.#loadSecret(signal);
     const { body } = await this.#registry.call<ServiceList>({
       method: "GET",
@@ -84,13 +99,23 @@ export class Ledger {
       query: "?consistency=linearizable&status=any",
       signal,
     });
-    const text = body.instances.flatMap(({ tags }) => tags).join("");
-    const digests = text.match(new RegExp(`.{${digestChars}}`, "g")) ?? [];
-    this.#neededAt = new Map(digests.map((digest) => [digest, now]));
+    const inexact = body.instances.filter(({ metadata }) => metadata["exact"] !== exactPage.exact);
+    for (const { id } of inexact) this.#outdated.add(id);
+    // After a forced reversal, a value that was never copied would pass for a copy.
+    const isForced = inexact.length > 0 && (await readRecord(this.#registry, this.#link, signal))?.wasForced;
+    const pages = body.instances.filter((page) => !isForced || !inexact.includes(page));
+    const text = pages.flatMap(({ tags }) => tags).join("");
+    this.#stored = new Set(text.match(new RegExp(`.{${digestChars}}`, "g")));
   }
 
-  /** Adds these digests, and drops those that have not been needed for a while. */
-  async keep(digests: readonly string[], now: number, signal: AbortSignal): Promise<void> {
+  /**
+   * Replaces all digests. `isBusy`: writes only the pages with a new expected value, and leaves the others for a later
+   * call. Otherwise a first copy would write all pages again for each batch of keys.
+   */
+  async store(
+    { shared, expected }: KnownValues,
+    { now, isBusy = false, signal }: { now: number; isBusy?: boolean; signal: AbortSignal },
+  ): Promise<void> {
     if (this.#secret === null && now >= this.#secretRetryAt) {
       const tags = [randomBytes(32).toString("base64url")];
       await createPermanently(this.#registry, secretOf(this.#link), { tags }, signal).then(
@@ -99,30 +124,21 @@ export class Ledger {
       );
       this.#secretRetryAt = now + secretRetryMs;
     }
-    this.#storedForms = new Map(digests.map((digest) => [digest, this.#storedForm(digest)]));
-    const needed = [...this.#storedForms.values()];
-    const added = needed.filter((digest) => !this.#neededAt.has(digest));
-    for (const digest of needed) if (this.#neededAt.has(digest)) this.#neededAt.set(digest, now);
-    const dropped = new Set(
-      [...this.#neededAt.keys()].filter((one) => now - this.#neededAt.get(one)! > graceMs),
-    );
-    const changedPages = new Set([...added, ...dropped].map(pageOf));
-    if (changedPages.size === 0) return;
-
-    const kept = [...new Set([...this.#neededAt.keys(), ...added])].filter((digest) => !dropped.has(digest));
-    const pages = Map.groupBy(kept, pageOf);
-    for (const id of changedPages) {
+    this.#storedForms = new Map([...shared, ...expected].map((digest) => [digest, this.#storedForm(digest)]));
+    const expectedForms = expected.map((digest) => this.#expectedForm(this.#storedForm(digest)));
+    const needed = new Set([...shared.map((digest) => this.#storedForm(digest)), ...expectedForms]);
+    for (const form of needed.symmetricDifference(this.#stored)) this.#outdated.add(pageOf(form));
+    const urgent = expectedForms.filter((form) => !this.#stored.has(form)).map(pageOf);
+    const due = new Set(isBusy ? urgent : this.#outdated);
+    const pages = Map.groupBy(due.size === 0 ? [] : needed, pageOf);
+    await inParallel([...due], async (id) => {
       const text = (pages.get(id) ?? []).join("");
       const tags = text.match(new RegExp(`.{1,${digestChars * digestsPerTag}}`, "g")) ?? [];
-      await storePermanently(
-        this.#registry,
-        { service: ledgerService(this.#link), id },
-        { tags },
-        { signal },
-      );
-    }
-    for (const digest of dropped) this.#neededAt.delete(digest);
-    for (const digest of added) this.#neededAt.set(digest, now);
+      const page = { service: ledgerService(this.#link), id };
+      await storePermanently(this.#registry, page, { tags, metadata: exactPage }, { signal });
+    });
+    for (const id of due) this.#outdated.delete(id);
+    this.#stored = needed;
   }
 }
 

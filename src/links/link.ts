@@ -8,7 +8,7 @@ import { clock, sleep } from "../client/lib/clock.ts";
 import { RegistryError } from "../client/errors.ts";
 import type { Leadership, Registration } from "../client/registry.ts";
 import { answerQuestions } from "./questions.ts";
-import { missingRights } from "./rights.ts";
+import { isUntested, missingRights } from "./rights.ts";
 import {
   isIncomplete,
   questions,
@@ -199,6 +199,11 @@ export class LinkProcess {
       for (const reason of missing)
         if (this.#missingRights?.includes(reason) !== true)
           this.#context.logger.warn({ reason }, "a right is missing");
+      // No registry reports the entries that a new right makes visible.
+      if (this.#missingRights?.some((reason) => !isUntested(reason) && !missing.includes(reason))) {
+        await Promise.all(wiring.sides.map((side) => side.relist(signal)));
+        for (const flow of wiring.flows(this.#keysDirection)) flow.replan();
+      }
       this.#missingRights = missing;
       await sleep(clock, missing.length > 0 ? rightsMs.missing : rightsMs.complete, signal);
     }

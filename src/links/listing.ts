@@ -29,13 +29,17 @@ export class Listing<Value> {
     this.outage = { since: now, reason: "not read yet" };
   }
 
+  get isHome(): boolean {
+    return this.#rules.isHome;
+  }
+
   listed(entries: readonly Entry<Value>[], now: number): void {
     const before = this.#entries;
     this.#entries = new Map();
     for (const entry of entries) this.#add(entry, before.get(entry.id));
     const lost = [...before.values()].filter(({ id }) => !this.#entries.has(id));
     if (this.#mayHaveLostData([...before.values()], lost)) this.#doubtedUntil = now + this.#rules.keepMs;
-    // What went during an outage was not seen to go. Persistent keys depend on that: see `keepsMassLoss`.
+    // What went during an outage was not seen to go. Persistent keys depend on that.
     else if (this.outage === null) for (const entry of lost) this.#removed(entry, now);
     this.entries = this.#entries;
     this.outage = null;

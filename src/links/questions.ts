@@ -18,14 +18,11 @@ import { Wiring } from "./wiring.ts";
 async function compare(context: LinkContext, record: LinkRecord, signal: AbortSignal): Promise<Comparison> {
   const wiring = new Wiring(context, record);
   const flow = wiring.flows(record.keysDirection).find(({ name }) => name === `keys ${record.keysDirection}`);
-  let differences: number | null = null;
   try {
     const sides = [wiring.old.keys, wiring.homeKeys].filter((side) => side !== null);
-    await whenListed(sides, signal, async () => {
-      const plan = await flow?.preview(signal);
-      if (plan) differences = plan.pending + plan.kept.length + plan.skipped.length;
-    });
-    return differences === null ? { failure: "a side failed while it was read" } : { differences };
+    const plan = await whenListed(sides, signal, async () => flow?.preview(signal));
+    if (!plan) return { failure: "a side failed while it was read" };
+    return { differences: plan.pending + plan.skipped.length };
   } catch (error) {
     signal.throwIfAborted();
     return { failure: cut(reasonOf(error)) };

@@ -1,9 +1,11 @@
 /**
  * Compares the listings of two sides, and decides what to write to the target. No I/O and no clock: `flow.ts` runs it,
- * and so does the simulation in `test/links/`. README.md has the rules and their reasons.
+ * and so does the simulation in `test/links/`. README.md has the rules and their reasons. Persistent keys have their own:
+ * see `key-reconciler.ts`.
  */
 
 import { compareText } from "../base/lib/names.ts";
+import { Attempts } from "./attempts.ts";
 import type { Listing } from "./listing.ts";
 import type { Copy, Entry, Put, Refusal, Unsupported } from "./side.ts";
 
@@ -21,10 +23,6 @@ export interface Rules<Value> {
   isUp?(value: Value): boolean;
   /** What to do if the id is taken by an entry that the flow does not own. Default: leave it, as that entry wins. */
   onTaken?(copy: Copy<Value>, present: Entry<Value>): Copy<Value> | Unsupported | null;
-  /** For data that no provider would bring back: a loss of over half is kept until somebody removes it by hand. */
-  readonly keepsMassLoss?: boolean;
-  /** Whether the source may hide entries from the link. A missing original then proves nothing. */
-  mayBeFiltered?(): boolean;
 }
 
 export interface Note {
@@ -39,8 +37,6 @@ export interface Plan<Value> {
   readonly puts: readonly Put<Value>[];
   /** In reverse order of ids. Write the puts first, so that a service is never empty in between. */
   readonly removals: readonly Entry<Value>[];
-  /** Every copy that the target should hold. */
-  readonly wanted: readonly Copy<Value>[];
   /** The copies that the target holds. */
   readonly copies: readonly Entry<Value>[];
   /** Differences that are written now, or were and are not listed yet. */
@@ -55,22 +51,13 @@ export interface Plan<Value> {
   readonly rivals: readonly string[];
 }
 
-/** A write is not repeated for this long, unless its entry changes. */
-const retryMs = { unlisted: 10_000, refused: 60_000 };
-
-interface Attempt<Value> {
-  readonly present: Entry<Value> | undefined;
-  /** Null for a removal. */
-  readonly digest: string | null;
-  readonly refusal: Refusal;
-  readonly until: number;
-}
+export type Planner<Value> = Pick<Reconciler<Value>, "plan" | "copies" | "putDone" | "removalDone">;
 
 export class Reconciler<Value> {
   readonly #source: Listing<Value>;
   readonly #target: Listing<Value>;
   readonly #rules: Rules<Value>;
-  readonly #attempts = new Map<string, Attempt<Value>>();
+  readonly #attempts = new Attempts<Value>();
 
   constructor(source: Listing<Value>, target: Listing<Value>, rules: Rules<Value>) {
     this.#source = source;
@@ -82,19 +69,17 @@ export class Reconciler<Value> {
   plan(now: number): Plan<Value> | null {
     const [originals, entries, rules] = [this.#source.entries, this.#target.entries, this.#rules];
     if (originals === null || entries === null || this.#target.outage !== null) return null;
-    for (const [id, { until }] of this.#attempts) if (now >= until) this.#attempts.delete(id);
+    this.#attempts.expire(now);
 
     const skipped: Note[] = [];
     const { wanted, beaten, rivals } = this.#wanted(originals, entries, skipped);
     let pending = 0;
     /** Counts a difference, and says whether it is time to write it. */
     const isDue = (entry: Copy<Value>, digest: string | null): boolean => {
-      const { id } = entry;
-      const last = this.#attempts.get(id);
-      const isRepeat = last !== undefined && last.digest === digest && last.present === entries.get(id);
-      if (isRepeat && last.refusal !== null) skipped.push(this.#note(entry, last.refusal));
+      const result = this.#attempts.resultOf(entry.id, { present: entries.get(entry.id), digest });
+      if (typeof result === "string") skipped.push(this.#note(entry, result));
       else pending += 1;
-      return !isRepeat;
+      return result === undefined;
     };
 
     const puts: Put<Value>[] = [];
@@ -119,7 +104,7 @@ export class Reconciler<Value> {
       current.map(({ value }) => rules.placeOf(value)).filter((place) => place !== null),
     );
     const isReplaced = (value: Value): boolean => beaten(value) || places.has(rules.placeOf(value) ?? "");
-    const kept = this.#kept(orphans, isReplaced, copies.length, now);
+    const kept = this.#kept(orphans, isReplaced, now);
     const removals = orphans.filter((copy) => !kept.has(copy) && isDue(copy, null));
     const incomplete = [...wanted.values()].flatMap((copy) => {
       const why = copy.omitted ?? entries.get(copy.id)?.warning;
@@ -128,7 +113,6 @@ export class Reconciler<Value> {
     return {
       puts: puts.sort((left, right) => compareText(left.copy.id, right.copy.id)),
       removals: removals.sort((left, right) => compareText(right.id, left.id)),
-      wanted: [...wanted.values()],
       copies,
       pending,
       kept: [...kept],
@@ -144,20 +128,15 @@ export class Reconciler<Value> {
   }
 
   putDone({ copy, present }: Put<Value>, refusal: Refusal, now: number): void {
-    this.#attempted(copy.id, { present, digest: copy.digest, refusal }, now);
+    this.#attempts.add(copy.id, { present, digest: copy.digest }, refusal, now);
   }
 
   removalDone(present: Entry<Value>, refusal: Refusal, now: number): void {
-    this.#attempted(present.id, { present, digest: null, refusal }, now);
+    this.#attempts.add(present.id, { present, digest: null }, refusal, now);
   }
 
   #note({ id, value }: Pick<Entry<Value>, "id" | "value">, why: string): Note {
     return { id, why, service: this.#rules.serviceOf?.(value) };
-  }
-
-  #attempted(id: string, attempt: Omit<Attempt<Value>, "until">, now: number): void {
-    const until = now + (attempt.refusal === null ? retryMs.unlisted : retryMs.refused);
-    this.#attempts.set(id, { ...attempt, until });
   }
 
   /** `beaten`: whether the target has an original for the same provider. */
@@ -202,19 +181,15 @@ export class Reconciler<Value> {
   #kept(
     orphans: readonly Entry<Value>[],
     isReplaced: (value: Value) => boolean,
-    copies: number,
     now: number,
   ): ReadonlySet<Entry<Value>> {
-    if (this.#rules.mayBeFiltered?.() === true) return new Set(orphans);
-    const isDoubted = this.#source.isDoubted(now);
-    if (orphans.length === 0 || (!isDoubted && this.#rules.keepsMassLoss !== true)) return new Set();
+    if (orphans.length === 0 || !this.#source.isDoubted(now)) return new Set();
     const witnessed = new Set<string>();
     for (const gone of this.#source.removals(now)) {
       const copy = this.#rules.copyOf(gone);
       if (copy !== null && "id" in copy) witnessed.add(copy.id);
     }
-    const unexplained = orphans.filter(({ id, value }) => !witnessed.has(id) && !isReplaced(value));
-    return new Set(isDoubted || unexplained.length > copies / 2 ? unexplained : []);
+    return new Set(orphans.filter(({ id, value }) => !witnessed.has(id) && !isReplaced(value)));
   }
 }
 

@@ -26,6 +26,8 @@ export interface LinkRecord {
 
 export interface StoredRecord extends LinkRecord {
   readonly revision: number;
+  /** Whether the last reversal skipped the comparison. */
+  readonly wasForced: boolean;
   /** A text that changes whenever the question is asked. Empty if it never was. See `questions.ts`. */
   readonly questions: Readonly<Record<Question, string>>;
   /** The digests of the notes that an operator has acknowledged. */
@@ -89,6 +91,7 @@ export async function readRecord(
       keysDirection: metadata["keysDirection"] === "out" ? "out" : "in",
       hasExported: metadata["hasExported"] === "true",
       revision,
+      wasForced: metadata["wasForced"] === "true",
       acknowledged: digestsIn(metadata["acknowledged"]),
       questions: { survey: metadata["survey"] ?? "", comparison: metadata["comparison"] ?? "" },
     };
@@ -167,8 +170,9 @@ export function storeKeysDirection(
   name: string,
   keysDirection: KeysDirection,
   signal: AbortSignal,
+  wasForced = false,
 ): Promise<void> {
-  return patch(registry, name, { keysDirection }, signal);
+  return patch(registry, name, { keysDirection, wasForced: String(wasForced) }, signal);
 }
 
 function settingsFields({ settings, hasExported }: LinkRecord): Record<string, string> {

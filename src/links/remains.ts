@@ -1,9 +1,9 @@
 /** What the lists of an old registry hold that would be lost if it were switched off. No I/O. */
 
-import { isIP } from "node:net";
 import type { Remains } from "../api/diagnosis/links.ts";
 import { compareText } from "../base/lib/names.ts";
-import { isShared, type Key } from "./keys.ts";
+import { foldersIn } from "./key-comparison.ts";
+import type { Key } from "./keys.ts";
 import type { Entry } from "./side.ts";
 import type { Wiring } from "./wiring.ts";
 
@@ -21,18 +21,6 @@ export const nothingLeft: Left = { providers: [], leased: [], readers: [], uncop
 /** Dubbo's consumers announce themselves beside the providers. They can move one by one. */
 const dubboConsumer = /\/consumers\/[^/]+$/;
 
-const dubboFolder = /^\/.+\/(?:providers|consumers|configurators|routers|mapping|metadata)$/;
-
-/** The znodes of Dubbo's folders, mappings and metadata, with their parents. */
-function dubboPathsIn(entries: Iterable<Entry<Key>>): ReadonlySet<string> {
-  const paths = new Set<string>();
-  for (const { id, value } of entries) {
-    if (!dubboFolder.test(id) && !isShared(value)) continue;
-    for (let path = id; path.startsWith("/"); path = path.slice(0, path.lastIndexOf("/"))) paths.add(path);
-  }
-  return paths;
-}
-
 /** Filters do not count here. `isKept`: whether a persistent key of the old registry would outlast it. */
 export function leftIn({ old: { instances, keys } }: Wiring, isKept: (key: Entry<Key>) => boolean): Left {
   const left = {
@@ -43,15 +31,14 @@ export function leftIn({ old: { instances, keys } }: Wiring, isKept: (key: Entry
   };
   for (const { owner, value } of instances?.listing.entries?.values() ?? [])
     if (owner === "original") left.providers.push(value.service);
-  const ofDubbo = dubboPathsIn(keys?.listing.entries?.values() ?? []);
-  // Curator writes its own IP address into a znode that is created without data.
-  const isEmptyFolder = ({ name, bytes }: Key): boolean => ofDubbo.has(name) && isIP(bytes.toString()) !== 0;
+  let folders: ReadonlySet<string> | undefined;
+  const isFolder = (name: string): boolean => (folders ??= foldersIn(keys!.listing.entries!)).has(name);
   for (const entry of keys?.listing.entries?.values() ?? []) {
     if (entry.owner !== "original") continue;
-    const { name, provider, isLeased, isBareNode } = entry.value;
+    const { name, provider, isLeased } = entry.value;
     if (provider !== null) left.providers.push(provider.service);
     else if (isLeased) (dubboConsumer.test(name) ? left.readers : left.leased).push(name);
-    else if (isBareNode !== true && !isEmptyFolder(entry.value) && !isKept(entry)) left.uncopied.push(name);
+    else if (!isKept(entry) && !isFolder(name)) left.uncopied.push(name);
   }
   return left;
 }

@@ -46,7 +46,7 @@ export interface Request {
   /** With its query. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Sent as JSON, unless it is a form. */
+  /** Sent as JSON, unless it is a form or a Buffer. */
   readonly body?: object;
   /** How long the registry may wait before it responds. */
   readonly waitMs?: number;
@@ -190,7 +190,7 @@ export class RemoteHttp {
         ...headers,
       },
       server: this.#urls[this.#current]!,
-      body: isForm ? body.toString() : body && JSON.stringify(body),
+      body: Buffer.isBuffer(body) ? body : isForm ? body.toString() : body && JSON.stringify(body),
       timeoutMs: timeoutMs + waitMs,
       // A signal of its own: Node warns about more than ten listeners on one.
       signal: AbortSignal.any([signal]),

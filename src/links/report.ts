@@ -72,6 +72,7 @@ export function reportOf(
   const foreign = foreignCopiesIn(wiring);
   return fitted((itemsMax) => ({
     failures,
+    comparesBothWays: true,
     flows: counts,
     notes: sampleOf(notes, itemsMax, shorten),
     acknowledged: sampleOf(known, itemsMax, shorten),

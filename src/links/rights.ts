@@ -4,7 +4,6 @@
  */
 
 import { z } from "zod";
-import type { KeysDirection } from "../api/diagnosis/links.ts";
 import type { Json } from "../api/types.ts";
 import { coversName, parseGrants, selectorOf, type Grant } from "../base/lib/access-token.ts";
 import { linkSessionsPath, regionNamespace } from "../base/lib/link-marks.ts";
@@ -39,28 +38,16 @@ export async function missingRights(
       .map((side) => ({ name: side.name, test: async () => (await side.missingRights?.(signal)) ?? [] })),
   ];
   const results = tests.map(({ name, test }) =>
-    test().catch((error: unknown) => [
-      `The link's rights at ${name} could not be tested: ${reasonOf(error)}`,
-    ]),
+    test().catch((error: unknown) => [`The link's rights at ${name} ${untested}: ${reasonOf(error)}`]),
   );
   return (await Promise.all(results)).flat();
 }
 
-/** Whether the side that has the originals shows all copied keys. The other registries refuse a list instead. */
-export async function seesAllKeys(
-  context: LinkContext,
-  settings: LinkSettings,
-  way: KeysDirection,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const here = needsHere(context.name, settings)
-    .filter(({ right, on }) => right === "write" && on !== "services")
-    .map((need): Grant => ({ ...need, right: "read" }));
-  const there = settings.keys.map((Segment): ConsulRule => ({ Resource: "key", Segment, Access: "read" }));
-  const missing = await (way === "out"
-    ? missingHere(context, here, signal)
-    : missingAtConsul(context, settings, there, signal));
-  return missing.length === 0;
+const untested = "could not be tested";
+
+/** For a sentence of `missingRights`: whether the right may well be there. */
+export function isUntested(sentence: string): boolean {
+  return sentence.includes(untested);
 }
 
 /** The beginnings of the names of the services that a link copies. `isExact`: the whole name. */

@@ -5,8 +5,8 @@
 
 import { z } from "zod";
 import type { Survey } from "../api/diagnosis/links.ts";
-import { clock } from "../client/lib/clock.ts";
 import { parseAddress } from "./address.ts";
+import { areEqual } from "./key-comparison.ts";
 import { isShared, type Key } from "./keys.ts";
 import { Ledger } from "./ledger.ts";
 import { reasonOf } from "./link-error.ts";
@@ -17,7 +17,7 @@ import { bodyOf, type Remote } from "./remote.ts";
 import { deniedAtConsul } from "./rights.ts";
 import type { LinkSettings } from "./settings.ts";
 import type { Entry } from "./side.ts";
-import { ConsulApi } from "./sides/consul-api.ts";
+import { ConsulApi, isFiltered } from "./sides/consul-api.ts";
 import { NacosApi } from "./sides/nacos-api.ts";
 import { namespacesOf, servicesWithOwnSettings } from "./sides/nacos-survey.ts";
 import type { LinkContext } from "./context.ts";
@@ -31,15 +31,19 @@ export async function survey(context: LinkContext, record: LinkRecord, signal: A
   return fitted((itemsMax) => ({
     left: remainsFrom(left, itemsMax),
     unknown: surveyor.unknown.slice(0, Math.max(1, itemsMax)).map(cut),
+    caveats: surveyor.caveats,
   }));
 }
 
+/** The id of the built-in policy `global-management`. */
+const consulManagementPolicy = "00000000-0000-0000-0000-000000000001";
 const consulSessions = z.array(z.object({ ID: z.string(), Name: z.string().nullish() })).nullable();
 const consulNamespaces = z.array(z.object({ Name: z.string() }));
 
 class Surveyor {
   readonly found: Left[] = [];
   readonly unknown: string[] = [];
+  readonly caveats: string[] = [];
   readonly #context: LinkContext;
   readonly #record: LinkRecord;
   readonly #remote: Remote;
@@ -72,9 +76,7 @@ class Surveyor {
   /** All instances and keys at a URL. Returns the services that have any instance, copies too. */
   async #list(settings: LinkSettings, place: string): Promise<ReadonlySet<string>> {
     const { kind } = this.#remote.address;
-    // Without prefixes, the sides of etcd and ZooKeeper list all keys.
-    const whole = { ...settings, prefixes: [], keys: kind === "consul" || kind === "nacos" ? [""] : [] };
-    const wiring = new Wiring(this.#context, { ...this.#record, settings: whole });
+    const wiring = new Wiring(this.#context, { ...this.#record, settings }, { isWhole: true });
     const { old, homeKeys } = wiring;
     const list = (side: Wiring["sides"][number] | null) =>
       side && this.#try(place, () => whenListed([side], this.#signal, async () => {}));
@@ -83,15 +85,17 @@ class Surveyor {
     // The link's token needs no right here for a namespace that has no keys there.
     if (old.keys?.listing.entries?.size) await list(homeKeys);
     wiring.close();
-    const ledger = new Ledger(this.#context.registry, this.#context.name);
-    if (place === "" && settings.keys.length > 0)
-      await this.#try("the link's ledger: ", () => ledger.load(clock.now(), this.#signal));
-    const isKept = ({ id, value, digest }: Entry<Key>): boolean => {
+    const ledger = new Ledger(this.#context.registry, this.#context.name, "out");
+    if (place === "" && settings.keys.length > 0 && this.#record.keysDirection === "out")
+      await this.#try("the link's ledger: ", () => ledger.load(this.#signal));
+    const isKept = (there: Entry<Key>): boolean => {
+      const { id, value } = there;
+      if (value.isUnreadable) this.unknown.push(`${place}${id}: ${value.unsupported}.`);
       const here = homeKeys?.listing.entries?.get(id);
       // In Nacos, the part that is not copied is a beta release.
       if (here === undefined || (kind === "nacos" && value.omitted !== undefined)) return false;
       // After the reversal, a copy there may lag behind its original here.
-      return here.digest === digest || isShared(value) || ledger.has(digest);
+      return areEqual(here, there) || isShared(value) || ledger.has(there);
     };
     const left = leftIn(wiring, isKept);
     const named = (names: readonly string[]): string[] => names.map((name) => place + name);
@@ -102,11 +106,10 @@ class Surveyor {
   async #consul(listed: ReadonlySet<string>): Promise<void> {
     const api = new ConsulApi(this.#remote);
     const signal = this.#signal;
-    const read = async <Schema extends z.ZodType>(below: string, schema: Schema, query = {}) => {
-      const request = { path: api.path(below, query), signal };
+    const read = async <Schema extends z.ZodType>(below: string, schema: Schema) => {
+      const request = { path: api.path(below), signal };
       const response = await api.http.ask(request);
-      // Consul sends it from 1.11 on.
-      if (response.headers["x-consul-results-filtered-by-acls"] === "true")
+      if (isFiltered(response))
         this.unknown.push(`Consul hides a part of /v1/${below} from the link's token.`);
       return response.status === 404 ? null : bodyOf(request, response, schema);
     };
@@ -115,6 +118,11 @@ class Surveyor {
       const rules = kinds.map((Resource) => ({ Resource, Segment: "", Access: "read" }) as const);
       const denied = await deniedAtConsul(api, rules, signal);
       this.unknown.push(...(denied ?? ["This Consul cannot say what its ACLs hide from the link's token."]));
+      const { body } = await api.http.ask({ path: api.path("acl/token/self"), signal });
+      if (!body.includes("ACL support disabled") && !body.includes(consulManagementPolicy))
+        this.caveats.push(
+          "Before 1.11, or without a token, Consul does not say what a deny rule hides. Check that no such rule applies to the link.",
+        );
     });
     await this.#try("Consul's sessions: ", async () => {
       const sessions = (await read("session/list", consulSessions)) ?? [];
@@ -129,10 +137,6 @@ class Surveyor {
         providers: names.filter((name) => name !== "consul" && !listed.has(name)),
       });
     });
-    await this.#try(
-      "Consul's keys: ",
-      async () => void (await read("kv/", z.array(z.string()), { keys: "" })),
-    );
     await this.#try("Consul's namespaces: ", async () => {
       for (const { Name } of (await read("namespaces", consulNamespaces)) ?? [])
         if (Name !== "default") this.unknown.push(`A link does not read Consul's namespace ${Name}.`);

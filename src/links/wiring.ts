@@ -4,18 +4,18 @@ import { clock } from "../client/lib/clock.ts";
 import { Registry } from "../client/registry.ts";
 import type { KeysDirection } from "../api/diagnosis/links.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";
-import { httpUrls, isSameRegistry } from "./address.ts";
+import { httpUrls, isSameRegistry, type Kind } from "./address.ts";
 import type { LinkContext } from "./context.ts";
+import { deleteKeys } from "./delete-keys.ts";
 import { gatewayOf, otherRegistryOf } from "./ends.ts";
 import { Failover } from "./failover.ts";
-import { Flow, Followed, type FlowParts } from "./flow.ts";
+import { Flow, Followed, writesMax, type FlowParts } from "./flow.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "./instances.ts";
-import { isShared, persistentRules, mayBeShared, providerRules, sharedRules, type Key } from "./keys.ts";
+import { KeyReconciler } from "./key-reconciler.ts";
+import { isShared, mayBeShared, providerRules, sharedRules, type Key, type KeySide } from "./keys.ts";
 import { Ledger } from "./ledger.ts";
-import { LinkError } from "./link-error.ts";
 import type { LinkRecord } from "./record.ts";
 import type { Remote } from "./remote.ts";
-import { seesAllKeys } from "./rights.ts";
 import { isUnder, providerPrefixes, serviceFilter } from "./settings.ts";
 import type { Source, Target } from "./side.ts";
 import { ConsulKeysSide } from "./sides/consul-keys.ts";
@@ -29,29 +29,42 @@ import { NacosSide } from "./sides/nacos.ts";
 import { RollcallSide } from "./sides/rollcall.ts";
 import { ZooKeeperSide } from "./sides/zookeeper.ts";
 
+function hasDubboKeys(kind: Kind): boolean {
+  return kind === "zookeeper" || kind === "nacos";
+}
+
 type Writable<Value> = Followed<Value, Target<Value>>;
 type AnyFlow = Flow<LinkedInstance> | Flow<Key>;
 
 export class Wiring {
   readonly sides: (Followed<LinkedInstance> | Followed<Key>)[] = [];
   /** What a move leaves behind is in these sides. Both are null if the link is no move. */
-  readonly old: { instances: Followed<LinkedInstance> | null; keys: Followed<Key> | null } = {
+  readonly old: { instances: Followed<LinkedInstance> | null; keys: Followed<Key, KeySide> | null } = {
     instances: null,
     keys: null,
   };
-  homeKeys: Followed<Key> | null = null;
+  homeKeys: Followed<Key, KeySide> | null = null;
+  /** Whether `--keys` covers a key. Dubbo's keys have their own flows. */
+  readonly isCopiedKey: (key: Key) => boolean;
   readonly #context: LinkContext;
   readonly #record: LinkRecord;
   readonly #remote: Remote;
+  readonly #isWhole: boolean;
   readonly #isSelected: (service: string) => boolean;
   readonly #flows: { flow: AnyFlow; onlyWhen?: KeysDirection }[] = [];
 
-  /** No I/O. */
-  constructor(context: LinkContext, record: LinkRecord) {
+  /** No I/O. `isWhole`: the sides list all keys, whatever the link copies. */
+  constructor(context: LinkContext, record: LinkRecord, { isWhole = false } = {}) {
     const { mark, settings } = record;
     const remote = otherRegistryOf(context, settings.url);
     const { kind } = remote.address;
-    const { pollMs, keys } = settings;
+    const { pollMs } = settings;
+    const keys = isWhole ? [kind === "zookeeper" ? "/" : ""] : settings.keys;
+    this.isCopiedKey = (key) =>
+      isUnder(kind, settings.keys, key.name) && !(hasDubboKeys(kind) && isShared(key));
+    const needsLease = (name: string): boolean =>
+      isUnder(kind, settings.keys, name) && !isUnder(kind, settings.prefixes, name);
+    this.#isWhole = isWhole;
     this.#context = context;
     this.#record = record;
     this.#remote = remote;
@@ -83,10 +96,12 @@ export class Wiring {
         });
         break;
       case "etcd":
-        this.#moveKeys((at, isHome) => new EtcdSide(at, { prefixes, written, mark, isHome }));
+        this.#moveKeys((at, isHome) => new EtcdSide(at, { prefixes, written, mark, isHome, needsLease }));
         break;
       case "zookeeper":
-        this.#moveKeys((at, isHome) => new ZooKeeperSide(at, { prefixes, written, mark, isHome }));
+        this.#moveKeys(
+          (at, isHome) => new ZooKeeperSide(at, { prefixes, written, mark, isHome, needsLease }),
+        );
         break;
       case "kubernetes":
         this.#kubernetes();
@@ -131,25 +146,24 @@ export class Wiring {
     );
   }
 
-  #moveKeys(open: (remote: Remote, isHome: boolean) => Target<Key>): void {
+  #moveKeys(open: (remote: Remote, isHome: boolean) => KeySide): void {
     const { settings } = this.#record;
     const { name, registry, logger } = this.#context;
     if (settings.gateway === null) {
-      // Only a survey has keys without a gateway.
-      if (settings.keys.length > 0) this.old.keys = this.#follow<Key, Target<Key>>(open(this.#remote, false));
+      if (this.#isWhole) this.old.keys = this.#follow<Key, KeySide>(open(this.#remote, false));
       return;
     }
     const { kind } = this.#remote.address;
     const gateway = gatewayOf(this.#context, settings.gateway, settings.namespace);
     const [home, old] = [
-      this.#follow<Key, Target<Key>>(open(gateway, true)),
-      this.#follow<Key, Target<Key>>(open(this.#remote, false)),
+      this.#follow<Key, KeySide>(open(gateway, true)),
+      this.#follow<Key, KeySide>(open(this.#remote, false)),
     ];
     this.old.keys = old;
     this.homeKeys = home;
-    const ledger = new Ledger(registry, name);
     const prefixes = providerPrefixes(kind, settings);
-    const hasDubboKeys = kind === "zookeeper" || kind === "nacos";
+    const { isCopiedKey } = this;
+    const agreed = new Map<string, string>();
 
     for (const [way, source, target] of [
       ["in", old, home],
@@ -164,35 +178,26 @@ export class Wiring {
       };
       const isOn = settings.direction === "both" || settings.direction === way;
       if (kind === "etcd" || kind === "zookeeper") {
-        const rules = providerRules(
-          (key, { service }) => isOn && isUnder(kind, prefixes, key.name) && this.#isSelected(service),
-        );
-        add({ name: `providers ${way}`, rules });
+        const isProvider = ({ name, provider }: Key): boolean =>
+          isOn && isUnder(kind, prefixes, name) && (provider === null || this.#isSelected(provider.service));
+        add({ name: `providers ${way}`, rules: providerRules({ isProvider, isCopiedKey }, target.listing) });
       }
-      if (hasDubboKeys && isOn) add({ name: `Dubbo mappings ${way}`, rules: sharedRules() });
+      if (hasDubboKeys(kind) && isOn) add({ name: `Dubbo mappings ${way}`, rules: sharedRules(agreed) });
       if (settings.keys.length === 0) continue;
-      const isCopied = (key: Key): boolean =>
-        isUnder(kind, settings.keys, key.name) && !(hasDubboKeys && isShared(key));
-      // It stays true, because a list does not show at once that a right has come back.
-      let mayBeFiltered = false;
+      const ledger = new Ledger(registry, name, way);
+      const reconciler = new KeyReconciler(source.listing, target.listing, isCopiedKey);
       add(
         {
           name: `keys ${way}`,
-          rules: { ...persistentRules(isCopied, source.listing, ledger), mayBeFiltered: () => mayBeFiltered },
-          prepare: (signal) => ledger.load(clock.now(), signal),
-          beforeWrite: async ({ wanted, copies, removals }, signal) => {
-            mayBeFiltered ||=
-              removals.length > 0 && !(await seesAllKeys(this.#context, settings, way, signal));
-            if (mayBeFiltered && removals.length > 0)
-              throw new LinkError(
-                "The token may not read all copied keys, so no copy is removed until the link restarts with that right.",
-              );
-            await ledger.keep(
-              [...wanted, ...copies].map(({ digest }) => digest),
-              clock.now(),
-              signal,
-            );
+          rules: reconciler,
+          prepare: async (signal) => {
+            await ledger.load(signal);
+            reconciler.resume((present) => ledger.has(present));
           },
+          beforeWrite: ({ pending }, signal) =>
+            ledger.store(reconciler.knownValues(), { now: clock.now(), isBusy: pending > writesMax, signal }),
+          remove: (keys, signal) =>
+            deleteKeys({ source: source.side, target: target.side, logger }, keys, signal),
         },
         way,
       );

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createServer, request as forward } from "node:http";
 import type { AddressInfo } from "node:net";
-import { json } from "node:stream/consumers";
+import { json, text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { remainsInSurvey } from "../../src/api/diagnosis/links.ts";
 import { linksNamespace } from "../../src/base/lib/link-marks.ts";
@@ -117,10 +117,9 @@ test("a survey finds a value that was written at the old registry just now, but 
   const { keys } = protocols.etcd;
   const settings = { url: `etcd://${old.at}`, gateway: `etcd://${home.at}`, keys: [keys!.prefix] };
   for (const name of ["lagging", "late"]) await keys!.write(old.at, name, "one");
-  const link = startLink(linkContext(home.url, "old"), settings);
-  await expect
-    .poll(() => Promise.all(["lagging", "late"].map((name) => keys!.read(home.at, name))))
-    .toEqual(["one", "one"]);
+  const context = linkContext(home.url, "old");
+  const link = startLink(context, settings);
+  await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
   await link.stop();
   await Promise.all([keys!.write(home.at, "lagging", "two"), keys!.write(old.at, "late", "two")]);
   expect((await surveyed(home.url, settings)).left.uncopied.items).toEqual(["/config/late"]);
@@ -146,17 +145,19 @@ test("a reversed link keeps the copies of keys that its new token may not read",
     state: "incomplete",
     report: {
       missingRights: ["The link's token for this cluster lacks the grant: --write prod/configurations"],
-      notes: { items: [{ id: "G/hidden", why: expect.stringContaining("kept") }] },
+      notes: { items: [{ id: "G/hidden", why: "only the other registry lists it" }] },
     },
   });
   expect(await old.configuration({ group: "G", dataId: "hidden" })).not.toBeNull();
 });
 
-/** A Consul whose ACLs allow everything but these rules. */
-async function consulWithout(denied: readonly Partial<ConsulRule>[]) {
+/** A Consul whose ACLs allow everything but these rules. `flagsFilters`: it says when it hides keys, as from 1.11 on. */
+async function consulWithout(denied: readonly Partial<ConsulRule>[], flagsFilters = false) {
   const consul = await serveConsul();
   const isDenied = (rule: ConsulRule): boolean =>
     denied.some(({ Resource, Segment }) => Resource === rule.Resource && Segment === rule.Segment);
+  const isShown = ({ Key }: { Key: string }): boolean =>
+    !denied.some(({ Resource, Segment = "" }) => Resource === "key" && Key.startsWith(Segment));
   const proxy = createServer((request, response) => {
     const { url: path, method, headers } = request;
     if (path === "/v1/acl/token/self") return void response.end("{}");
@@ -164,9 +165,17 @@ async function consulWithout(denied: readonly Partial<ConsulRule>[]) {
       return void json(request).then((rules) =>
         response.end(JSON.stringify((rules as ConsulRule[]).map((rule) => ({ Allow: !isDenied(rule) })))),
       );
-    const passed = forward({ host: "127.0.0.1", port: consul.port, path, method, headers }, (reply) =>
-      reply.pipe(response.writeHead(reply.statusCode!, reply.headers)),
-    );
+    const passed = forward({ host: "127.0.0.1", port: consul.port, path, method, headers }, (reply) => {
+      if (!path?.includes("recurse") || reply.statusCode !== 200)
+        return void reply.pipe(response.writeHead(reply.statusCode!, reply.headers));
+      void text(reply).then((body) => {
+        const keys = JSON.parse(body) as { Key: string }[];
+        response.setHeader("x-consul-index", reply.headers["x-consul-index"]!);
+        if (flagsFilters && !keys.every(isShown))
+          response.setHeader("x-consul-results-filtered-by-acls", "true");
+        response.end(JSON.stringify(keys.filter(isShown)));
+      });
+    });
     request.pipe(passed.on("error", () => response.destroy()));
   });
   await once(proxy.listen(anyPort), "listening");
@@ -189,6 +198,7 @@ test("a survey of Consul finds sessions, keys and proxies, and names what the to
       uncopied: { items: ["outside"] },
     },
     unknown: [expect.stringContaining('session_prefix "" { policy = "read" }')],
+    caveats: [expect.stringContaining("deny rule")],
   });
 });
 
@@ -213,23 +223,37 @@ test("a link names the rights that it lacks on both sides, is incomplete, and is
   });
 });
 
-test("a running link whose token loses the right on its keys removes no copy", async () => {
-  const denied: Partial<ConsulRule>[] = [];
+test.for([
+  [false, ["shop/b"]],
+  [true, ["shop/(hidden keys)", "shop/b"]],
+] as const)(
+  "a deny rule deletes no copy, and stops no other deletion. Consul flags its filter: %s",
+  async ([flagsFilters, reported]) => {
+    const denied: Partial<ConsulRule>[] = [];
+    const [home, { consul, url }] = await Promise.all([serveConsul(), consulWithout(denied, flagsFilters)]);
+    const context = linkContext(home.url, "old");
+    for (const name of "abcd") await consul.ask("PUT", `/kv/shop/${name}`, "1");
+    startLink(context, { url, gateway: `consul://127.0.0.1:${home.port}`, keys: ["shop/"] });
+    await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
+    denied.push({ Resource: "key", Segment: "shop/b" });
+    await consul.ask("DELETE", "/kv/shop/a");
+    await expect
+      .poll(() => statusOf(context))
+      .toMatchObject({ state: "incomplete", report: { notes: { items: reported.map((id) => ({ id })) } } });
+    expect((await home.ask("GET", "/kv/shop/?keys")).json).toEqual(["shop/b", "shop/c", "shop/d"]);
+  },
+);
+
+test("a link that is granted a missing right is in sync only when it has the keys (long)", async () => {
+  const denied: Partial<ConsulRule>[] = [{ Resource: "key", Segment: "shop/" }];
   const [home, { consul, url }] = await Promise.all([serveConsul(), consulWithout(denied)]);
   const context = linkContext(home.url, "old");
-  const copies = async () => (await home.ask("GET", "/kv/shop/?keys")).json;
-  for (const name of "abcde") await consul.ask("PUT", `/kv/shop/${name}`, "1");
+  await consul.ask("PUT", "/kv/shop/a", "1");
   startLink(context, { url, gateway: `consul://127.0.0.1:${home.port}`, keys: ["shop/"] });
-  await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
-  await consul.ask("DELETE", "/kv/shop/a");
-  await expect.poll(copies).toHaveLength(4);
-  // A hidden key leaves the list as a deleted one does.
-  denied.push({ Resource: "key", Segment: "shop/" });
-  await consul.ask("DELETE", "/kv/shop/b");
-  await expect
-    .poll(async () => (await statusOf(context))?.report?.notes.items)
-    .toMatchObject([{ id: "shop/b" }]);
-  expect(await copies()).toHaveLength(4);
+  await expect.poll(async () => (await statusOf(context))?.state).toBe("incomplete");
+  denied.length = 0;
+  await expectSoon(async () => (await statusOf(context))?.state).toBe("in sync");
+  expect((await home.ask("GET", "/kv/shop/?keys")).json).toEqual(["shop/a"]);
 });
 
 test("`links status` exits with 0 only after a new look has found nothing, and not for a token that cannot ask", async () => {
@@ -241,7 +265,7 @@ test("`links status` exits with 0 only after a new look has found nothing, and n
   const status = (token: string) => command(home.url, "link", "status", "old", "--token", token);
   expect(await status("link")).toMatchObject({
     status: 0,
-    stdout: expect.stringContaining("can be switched off"),
+    stdout: expect.stringMatching(/can be switched off.*\n$/),
   });
   expect(await status("reader")).toMatchObject({ status: 1, stdout: expect.stringContaining("Not known") });
   await old.ask("PUT", "/kv/late", "1");

@@ -1,12 +1,11 @@
 /** What is special about the keys of each protocol. `move.ts` has what they share. */
 
-import { hash } from "node:crypto";
 import { expect, test } from "vitest";
+import { keyEntry } from "../../src/links/keys.ts";
 import { Ledger, secretOf } from "../../src/links/ledger.ts";
 import { removeLink } from "../../src/links/operations.ts";
 import { createRecord, readRecord, storePermanently } from "../../src/links/record.ts";
 import { defaultSettings } from "../../src/links/settings.ts";
-import { digestOf } from "../../src/links/side.ts";
 import { versionBefore } from "../../src/state/common/versions.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
@@ -131,7 +130,12 @@ async function linkWithTokens() {
   };
 }
 
-const plainDigest = (value: string): string => digestOf("password", "0", hash("sha256", value));
+const password = (value: string) =>
+  keyEntry(
+    { name: "password", bytes: Buffer.from(value), facts: "0", isLeased: false },
+    { version: "", mayAnnounce: false },
+  );
+const plainDigest = (value: string): string => password(value).digest;
 
 test("the ledger confirms no guessed value, and a link that starts again with another token still knows its copies", async () => {
   const { start, write, copy, stored } = await linkWithTokens();
@@ -146,23 +150,33 @@ test("the ledger confirms no guessed value, and a link that starts again with an
   await expect.poll(copy).toBe("spring");
 });
 
-test("a ledger with plain digests causes no conflict, and loses them after the grace time", async () => {
+test("a ledger with plain digests causes no conflict, and loses them", async () => {
   const { registry, start, write, writeCopy, copy, stored } = await linkWithTokens();
   const { signal } = new AbortController();
   const page = { service: "old:ledger", id: `page-${plainDigest("winter")[0]}` };
   await storePermanently(registry, page, { tags: [plainDigest("winter")] }, { signal });
   expect(stored()).toEqual([plainDigest("winter")]);
   await Promise.all([writeCopy("winter"), write("spring")]);
-  const link = start("first");
+  start("first");
   await expect.poll(copy).toBe("spring");
-  await link.stop();
-
-  const ledger = new Ledger(registry, "old");
-  await ledger.load(0, signal);
-  await ledger.keep([plainDigest("winter")], 121_000, signal);
-  expect(stored()).toHaveLength(1);
+  await expect.poll(stored).toEqual([expect.stringMatching(/^.{11}$/)]);
   expect(stored()).not.toContain(plainDigest("winter"));
-  expect(ledger.has(plainDigest("winter"))).toBe(true);
+});
+
+test("a value that the link has only sent counts in one direction, and a shared one in both", async () => {
+  const { registry } = linkContext((await serve()).url, "old");
+  const { signal } = new AbortController();
+  const known = { shared: [plainDigest("winter")], expected: [plainDigest("spring")] };
+  const writer = new Ledger(registry, "old", "in");
+  const loaded = async (direction: "in" | "out") => {
+    const ledger = new Ledger(registry, "old", direction);
+    await ledger.load(signal);
+    return ["winter", "spring"].filter((value) => ledger.has(password(value)));
+  };
+  await writer.store(known, { now: 0, isBusy: true, signal });
+  expect(await loaded("in")).toContain("spring");
+  await writer.store(known, { now: 0, signal });
+  expect([await loaded("in"), await loaded("out")]).toEqual([["winter", "spring"], ["winter"]]);
 });
 
 test("only the tokens that may write a link's records get its secret, and the secret ends with the link", async () => {
@@ -235,20 +249,19 @@ test("a link that a team has created with a grant on a prefix keeps working, and
 test("a link that was refused its secret during an upgrade keys its digests afterwards, without a restart", async () => {
   const { url, member } = await serve();
   member.commandVersion = versionBefore("linkSecrets");
-  const ledger = new Ledger(linkContext(url, "old").registry, "old");
+  const ledger = new Ledger(linkContext(url, "old").registry, "old", "in");
   const { signal } = new AbortController();
   const digest = plainDigest("winter");
   const storedAt = async (now: number): Promise<readonly string[]> => {
-    await ledger.keep([digest], now, signal);
+    await ledger.store({ shared: [digest], expected: [] }, { now, signal });
     return member.registry.instances("rollcall.links", "old:ledger").flatMap((page) => page.declared.tags);
   };
-  await ledger.load(0, signal);
+  await ledger.load(signal);
   expect(await storedAt(0)).toEqual([digest]);
   member.commandVersion += 1;
   member.commit({ kind: "expire" });
-  await storedAt(30_000);
-  expect(await storedAt(150_000)).toEqual([expect.not.stringContaining(digest)]);
-  expect(ledger.has(digest)).toBe(true);
+  expect(await storedAt(30_000)).toEqual([expect.not.stringContaining(digest)]);
+  expect(ledger.has(password("winter"))).toBe(true);
 });
 
 /** Two registries with a queue at `from`. `copy` starts a link, and waits until `to` has the items. */

@@ -3,8 +3,8 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { IncomingMessage } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { keyEntry, persistentRules, type Key } from "../../src/links/keys.ts";
-import { Listing } from "../../src/links/listing.ts";
+import { keyEntry, type Key } from "../../src/links/keys.ts";
+import { Ledger } from "../../src/links/ledger.ts";
 import { createRecord, recordFor } from "../../src/links/record.ts";
 import { defaultSettings, withDefaultNamespace } from "../../src/links/settings.ts";
 import { serve } from "../protocols/native/harness.ts";
@@ -109,40 +109,17 @@ test("Dubbo's metadata goes both ways without --keys, and other configurations a
   expect(requests.filter((url) => !isCount(url) && /unrelated|search=/.test(url))).toEqual([]);
 });
 
-test("a reversed link keeps the details that an earlier release did not copy", () => {
-  const entry = (content: string, details?: Key["details"]) =>
-    keyEntry(
-      { name: "APP/a", bytes: Buffer.from(content), facts: "text", isLeased: false, details },
-      { version: "", mayAnnounce: false },
-    );
-  const ledger = new Set([entry("one").digest]);
-  const rules = persistentRules(
-    () => true,
-    new Listing({ keepMs: 0, isHome: true, durability: "durable" }, 0),
-    ledger,
-  );
-  const described = { desc: "kept" };
-
-  expect(rules.onTaken?.(entry("two"), entry("one", described))).toMatchObject({
-    digest: entry("two", described).digest,
-  });
-  expect(rules.onTaken?.(entry("two"), entry("foreign", described))).toHaveProperty("unsupported");
-});
-
-test("a copy is known by the digest that an earlier release made of all its fields", () => {
+test("a copy is known by the digest that an earlier release made of all its fields", async () => {
   const entry = (fields: Pick<Key, "details" | "extras">) =>
     keyEntry(
       { name: "APP/a", bytes: Buffer.from("one"), facts: "text", isLeased: false, ...fields },
       { version: "", mayAnnounce: false },
     );
-  const ledger = new Set([entry({ details: { desc: "d", use: "u" } }).digest]);
-  const rules = persistentRules(
-    () => true,
-    new Listing({ keepMs: 0, isHome: true, durability: "durable" }, 0),
-    ledger,
-  );
+  const ledger = new Ledger(linkContext((await serve()).url, "old").registry, "old", "in");
+  const shared = [entry({ details: { desc: "d", use: "u" } }).digest];
+  await ledger.store({ shared, expected: [] }, { now: 0, signal: new AbortController().signal });
 
-  expect(rules.owns(entry({ details: { desc: "d" }, extras: { use: "u", effect: "" } }))).toBe(true);
+  expect(ledger.has(entry({ details: { desc: "d" }, extras: { use: "u", effect: "" } }))).toBe(true);
 });
 
 test("the namespace here defaults to that of the URL, unless the link exists with another", async () => {

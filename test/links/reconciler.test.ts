@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { Failover, lastRank, recoveryMs, silenceMs } from "../../src/links/failover.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "../../src/links/instances.ts";
-import { isShared, keyEntry, persistentRules, sharedRules, type Key } from "../../src/links/keys.ts";
+import { isShared, keyEntry, sharedRules, type Key } from "../../src/links/keys.ts";
 import { Listing } from "../../src/links/listing.ts";
 import { providerOf } from "../../src/links/provider-keys.ts";
 import { Reconciler } from "../../src/links/reconciler.ts";
@@ -170,32 +170,23 @@ function key(name: string, text: string): Entry<Key> {
   );
 }
 
-test("persistent keys: a foreign value is reported, and the loss of most keys is never copied", () => {
-  const copies = ["a", "b", "c"].map((name) => key(name, "1"));
-  const source = listing([key("a", "2"), key("d", "1")], "durable");
-  const ledger = new Set(copies.map(({ digest }) => digest));
-  const reconciler = new Reconciler(
-    source,
-    listing([...copies, key("d", "foreign")]),
-    persistentRules(() => true, source, ledger),
-  );
-  expect(stepsOf(reconciler, 100 * keepMs)).toEqual(["put a"]);
-  expect(reconciler.plan(100 * keepMs)).toMatchObject({
-    kept: [{ id: "b" }, { id: "c" }],
-    skipped: [{ id: "d" }],
-  });
+test("Dubbo's metadata follows the side that has changed it, and is reported if both have", () => {
+  const name = "/dubbo/metadata/org.example.Greeter/provider/shop";
+  const [old, home, agreed] = [listing([key(name, "1")]), listing([key(name, "1")]), new Map()];
+  const flows = [
+    new Reconciler(old, home, sharedRules(agreed)),
+    new Reconciler(home, old, sharedRules(agreed)),
+  ];
+  const counts = () =>
+    flows.map((flow) => flow.plan(0)!).map(({ puts, skipped }) => [puts.length, skipped.length].join());
+  expect(counts()).toEqual(["0,0", "0,0"]);
+  old.changed([key(name, "2")], [], 0);
+  expect(counts()).toEqual(["1,0", "0,0"]);
+  home.changed([key(name, "3")], [], 0);
+  expect(counts()).toEqual(["0,1", "0,1"]);
 });
 
-test("persistent keys that vanish during an outage stay, even if the source has kept most of its other keys", () => {
-  const [copies, others] = [[key("a", "1")], [key("x", "1"), key("y", "1")]];
-  const source = listing([...copies, ...others], "durable");
-  const rules = persistentRules(({ name }) => name === "a", source, new Set([copies[0]!.digest]));
-  source.failed("down", 1);
-  source.listed(others, 2);
-  expect(new Reconciler(source, listing(copies), rules).plan(3)?.kept).toEqual(copies);
-});
-
-test("Dubbo's mappings are united, and its metadata is only added", () => {
+test("Dubbo's mappings are united, and missing metadata is added", () => {
   const source = listing([
     key("/dubbo/mapping/Greeter", "a,b"),
     key("/dubbo/metadata/x", "1"),

@@ -1,6 +1,7 @@
 /**
  * Two registries that fail in every way we know of, providers that move between them, and a link made of the real
- * listings and reconcilers. A seed decides everything. It throws at the first broken rule.
+ * listings and reconcilers. A seed decides everything. It throws at the first broken rule. `key-simulation.ts` does the
+ * same for persistent keys.
  */
 
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "../../src/links/instances.ts";

@@ -35,6 +35,8 @@ export interface LinkReport {
   /** Sides that cannot be read, and flows that cannot write. `since`: milliseconds since 1970. */
   readonly failures: readonly { readonly name: string; readonly since: number; readonly reason: string }[];
   readonly flows: readonly FlowReport[];
+  /** An earlier release lacks it. Its process may delete or replace keys that differ when it is reversed. */
+  readonly comparesBothWays?: true;
   /** What was skipped, held or copied in part. */
   readonly notes: Sample<{ readonly id: string; readonly why: string }>;
   /** The notes that an operator has acknowledged. They are not in `notes`. An earlier release has none. */
@@ -62,6 +64,8 @@ export interface Remains {
 export interface Survey {
   readonly left: Remains;
   readonly unknown: readonly string[];
+  /** What no link can find out at this registry, so that the operator must. An earlier release names none. */
+  readonly caveats?: readonly string[];
 }
 
 /** The persistent keys of both sides. */
@@ -153,9 +157,15 @@ export function stateOf(report: LinkReport | null): Link["state"] {
   return isIncomplete(report) ? "incomplete" : "in sync";
 }
 
-/** Copies that are kept after a doubtful list do not count: they go by themselves. */
+/** Copies of providers that are kept after a doubtful list do not count: they go by themselves. */
 export function isIncomplete({ missingRights, notes, flows }: LinkReport): boolean {
-  return Boolean(missingRights?.length) || notes.total > flows.reduce((sum, { held }) => sum + held, 0);
+  const held = flows.reduce((sum, flow) => sum + (flow.name.startsWith("keys ") ? 0 : flow.held), 0);
+  return Boolean(missingRights?.length) || notes.total > held;
+}
+
+export function howToSettle(name: string): string {
+  const command = `${rollcall} links settle ${name} KEY --keep`;
+  return `If the other registry is right, run: ${command} there. If this cluster is right: ${command} here`;
 }
 
 /** Why the link does not do its work now, in sentences. */
@@ -190,9 +200,9 @@ function remainsOf({ name, report }: Link): readonly string[] {
   return [
     ...remainsInWords(report.left),
     held > 0 && `Missing from a doubtful list, and perhaps still there: ${counted(held, "original")}.`,
-    skipped > 0 && `Not equal on both sides: ${counted(skipped, "persistent key")}.`,
+    skipped > 0 && `Not equal on both sides: ${counted(skipped, "persistent key")}. ${howToSettle(name)}`,
     report.left.keysDirection === "in" &&
-      `Persistent keys are still written there. Pause their writers, then run: ${rollcall} links reverse ${name}`,
+      `Persistent keys are still written there. Pause their writers, then run: ${rollcall} links reverse ${name} --direction out`,
   ].filter((sentence) => sentence !== false);
 }
 

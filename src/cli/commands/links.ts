@@ -5,7 +5,8 @@ import { defaultSettings } from "../../links/settings.ts";
 import { collect, duration, numberBetween } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { acknowledge, clearAcknowledged } from "../links/link-acknowledge.ts";
-import type { CredentialOptions, RemoveOptions, RunOptions } from "../links/link-process.ts";
+import type { CredentialOptions, RemoveOptions, RunOptions, SettleOptions } from "../links/link-process.ts";
+import type { ReverseOptions } from "../links/link-reverse.ts";
 import { showLink, showLinks } from "../links/link-status.ts";
 
 /** Loads the adapters, which `links status` does not need. */
@@ -101,10 +102,35 @@ export function define(link: Command): void {
     .command("reverse")
     .argument("<name>")
     .description("reverses the direction in which persistent keys are copied, once both sides are equal")
-    .option("--force", "reverses although the sides differ, or the link cannot tell")
-    .action(async (name: string, options: { readonly force?: true }) =>
-      (await processes()).reverse(contextOf(reverse), name, options),
+    .addOption(
+      new Option(
+        "--direction <way>",
+        "the new direction, so that a repeat changes nothing; out is from this cluster",
+      ).choices(["in", "out"]),
+    )
+    .option("--partial", "reverses although the other registry has keys that --keys does not cover")
+    .option("--force", "reverses without comparing; keys with different values stay as they are")
+    .action(async (name: string, options: ReverseOptions) =>
+      (await import("../links/link-reverse.ts")).reverse(contextOf(reverse), name, options),
     );
+
+  const settle = link
+    .command("settle")
+    .argument("<name>")
+    .argument("<keys...>", "as links status shows them")
+    .description("makes persistent keys equal that the link reports as different")
+    .addOption(
+      new Option("--keep <side>", "the side that is right; here is this cluster")
+        .choices(["here", "there"])
+        .makeOptionMandatory(),
+    )
+    .option("--prefix", "takes each key as a prefix")
+    .option("--delete", "also deletes the keys that the right side lacks")
+    .option("--dry-run", "lists what would change, and writes nothing")
+    .action(async (name: string, keys: string[], options: SettleOptions) =>
+      (await processes()).settle(contextOf(settle), name, keys, options),
+    );
+  addCredentials(settle);
 
   const remove = link
     .command("remove")

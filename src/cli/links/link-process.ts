@@ -1,19 +1,19 @@
-/** `rollcall links run`, `reverse`, `clean` and `remove`: turns options into a link, and its failures into exit statuses. */
+/** `rollcall links run`, `settle`, `clean` and `remove`: turns options into a link, and its failures into exit statuses. */
 
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createSecureContext } from "node:tls";
 import { Registry, RegistryError } from "../../client/registry.ts";
-import { whyNotWorking, type Link } from "../../api/diagnosis/links.ts";
 import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { parseAddress } from "../../links/address.ts";
 import { LinkError, reasonOf } from "../../links/link-error.ts";
 import { LinkProcess } from "../../links/link.ts";
-import { dryRun, removeCopiesOf, removeLink } from "../../links/operations.ts";
-import { readRecord, storeKeysDirection, type LinkRecord } from "../../links/record.ts";
+import { dryRun, removeCopiesOf, removeLink, type Step } from "../../links/operations.ts";
+import { readRecord, type LinkRecord } from "../../links/record.ts";
 import { checkSettings, withDefaultNamespace, type LinkSettings } from "../../links/settings.ts";
+import { settleKeys, type Settlement } from "../../links/settle.ts";
 import type { LinkContext } from "../../links/context.ts";
 import { LinkMetrics } from "../../links/metrics.ts";
 import { createLogger, silentLogger } from "../../base/observability/logger.ts";
@@ -22,7 +22,7 @@ import type { Context } from "../context.ts";
 import { readFirstLine, readPem } from "../../base/config/text-file.ts";
 import { cleanToken, tokenRule } from "../../base/lib/access-token.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "../exit-codes.ts";
-import { ask, existingLink } from "./link-status.ts";
+import { existingLink } from "./link-status.ts";
 import { note } from "../output/output.ts";
 
 export interface CredentialOptions {
@@ -51,6 +51,12 @@ export interface RunOptions extends CredentialOptions, Pick<LinkSettings, "direc
 
 export interface RemoveOptions extends CredentialOptions {
   readonly hereOnly?: true;
+}
+
+export interface SettleOptions extends CredentialOptions, Pick<Settlement, "keep"> {
+  readonly prefix?: true;
+  readonly delete?: true;
+  readonly dryRun?: true;
 }
 
 export async function run(context: Context, name: string, url: string, options: RunOptions): Promise<void> {
@@ -100,7 +106,7 @@ function settingsOf(url: string, namespace: string, options: RunOptions): LinkSe
   };
 }
 
-function printSteps({ printTable, isJson }: Context, steps: Awaited<ReturnType<typeof dryRun>>): void {
+function printSteps({ printTable, isJson }: Context, steps: readonly Step[], isDryRun = true): void {
   printTable({
     rows: steps,
     json: { steps },
@@ -111,44 +117,46 @@ function printSteps({ printTable, isJson }: Context, steps: Awaited<ReturnType<t
       { title: "REMARK", of: ({ why }) => why },
     ],
   });
-  if (!isJson) note(`Dry run: ${counted(steps.length, "step")}. Nothing was written.`);
+  if (isDryRun && !isJson) note(`Dry run: ${counted(steps.length, "step")}. Nothing was written.`);
 }
 
-export async function reverse(context: Context, name: string, { force = false }): Promise<void> {
-  const link = await existingLink(context.api, name);
-  await withLink(context, name, async ({ registry }, signal) => {
-    const { settings, keysDirection } = await storedRecord(registry, name, signal);
-    if (settings.keys.length === 0)
-      throw new LinkError(`The link ${name} copies no persistent keys: it runs without --keys.`);
-    const doubt = force ? null : await doubtAboutKeys(context, link);
-    if (doubt !== null)
-      throw new CommandFailure(
-        exitCodes.conflict,
-        `The persistent keys of both sides are not known to be equal. ${doubt} See more: ${rollcall} links status ${name}`,
-      );
-    const reversed = keysDirection === "in" ? "out" : "in";
-    await storeKeysDirection(registry, name, reversed, signal);
-    // The link no longer reports these once the copies have become the originals.
-    const notes = [link.report?.notes, link.report?.acknowledged].flatMap((sample) => sample?.items ?? []);
-    for (const { id, why } of notes) note(`warning: ${id}: ${why}.`);
-    const [from, to] = reversed === "out" ? ["this cluster", settings.url] : [settings.url, "this cluster"];
-    context.printDone(`Persistent keys are now copied from ${from} to ${to}.`, {
-      name,
-      keysDirection: reversed,
-    });
+export async function settle(
+  context: Context,
+  name: string,
+  names: readonly string[],
+  options: SettleOptions,
+): Promise<void> {
+  const { keep, prefix: arePrefixes = false, delete: mayDelete = false, dryRun: isDryRun = false } = options;
+  if (names.includes("")) throw new CommandFailure(exitCodes.usage, "A key or prefix cannot be empty.");
+  const credentials = await credentialsOf(options, (await existingLink(context.api, name)).url);
+  await withLink(context, name, async (link, signal) => {
+    const record = await recordWithKeys(link.registry, name, signal);
+    const settlement = { keep, names, arePrefixes, mayDelete, isDryRun };
+    const { steps, unknown } = await settleKeys({ ...link, credentials }, record, settlement, signal).catch(
+      (error: unknown) => {
+        signal.throwIfAborted();
+        throw new LinkError(`Not all keys were settled: ${reasonOf(error)}`);
+      },
+    );
+    printSteps(context, steps, isDryRun);
+    const open = steps.filter(({ action }) => action === "skip").length;
+    if (open > 0) throw new CommandFailure(exitCodes.conflict, `Not settled: ${counted(open, "key")}.`);
+    if (unknown.length === 0) return;
+    const message = `Neither side lists ${unknown.join(", ")} among the persistent keys that --keys covers.`;
+    // That is also the result of an earlier run that has deleted them.
+    if (mayDelete) note(message);
+    else throw new CommandFailure(exitCodes.notFound, message);
   });
 }
 
-/** Null if the link has just found them equal. */
-async function doubtAboutKeys({ api }: Context, link: Link): Promise<string | null> {
-  // Copying does not matter here: the comparison is newer than the report.
-  if (link.state === "stopped" || link.state === "stale" || link.report?.missingRights?.length)
-    return whyNotWorking(link, Date.now()).join(" ");
-  if (link.report?.missingRights === null) return "The link has not tested its rights yet.";
-  const answer = await ask(api, link, "comparison");
-  if (typeof answer === "string") return answer;
-  if ("failure" in answer) return `They could not be compared: ${answer.failure}.`;
-  return answer.differences === 0 ? null : `They have ${counted(answer.differences, "difference")}.`;
+export async function recordWithKeys(
+  registry: Registry,
+  name: string,
+  signal: AbortSignal,
+): Promise<LinkRecord> {
+  const record = await storedRecord(registry, name, signal);
+  if (record.settings.keys.length > 0) return record;
+  throw new LinkError(`The link ${name} copies no persistent keys: it runs without --keys.`);
 }
 
 export async function clean(
@@ -201,7 +209,7 @@ async function storedRecord(registry: Registry, name: string, signal: AbortSigna
   return record;
 }
 
-async function withLink(
+export async function withLink(
   { connection: { servers, token, timeoutMs } }: Context,
   name: string,
   work: (link: Omit<LinkContext, "credentials">, signal: AbortSignal) => Promise<void>,

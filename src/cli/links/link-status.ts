@@ -38,7 +38,7 @@ async function readLink(api: Api, name: string): Promise<Link | null> {
 }
 
 /** A large ZooKeeper takes a while. */
-const answerMs = 300_000;
+export const answerMs = 300_000;
 
 /** The answer of the working process, or the reason why there is none. `links/questions.ts` is the other end. */
 export async function ask<Asked extends Question>(
@@ -159,6 +159,7 @@ export async function showLink({ api, style, printDone }: Context, name: string)
   if (report?.left && survey === null)
     parts.push("The link looks at the rest of the old registry when these are settled.");
   if (survey !== null && open.length === 0) parts.push(nothingRemains);
+  for (const caveat of survey?.caveats ?? []) parts.push(`The link cannot know: ${caveat}`);
   printDone(parts.filter((part) => part !== "").join("\n\n"), { ...link, survey, open }, [name]);
   if (open.length > 0) throw new CommandFailure(exitCodes.failed, "");
 }

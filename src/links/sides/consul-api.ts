@@ -10,6 +10,11 @@ const waitMs = 20_000;
 /** A server that has not heard from its leader for this long may lack changes. */
 const lastContactMsMax = 2_000;
 
+/** Whether ACLs hide a part of the result. Consul says so from 1.11 on, and only to a request with a token. */
+export function isFiltered({ headers }: MemberResponse): boolean {
+  return headers["x-consul-results-filtered-by-acls"] === "true";
+}
+
 export class ConsulApi {
   readonly http: RemoteHttp;
   readonly #datacenter: string | undefined;
@@ -48,7 +53,7 @@ export class ConsulApi {
     signal: AbortSignal,
     heard: (request: Request, response: MemberResponse) => void,
   ): Promise<void> {
-    for (let index = 0, isForLeader = true; ;) {
+    for (let index = 0, shown = "", isForLeader = true; ;) {
       const blocking = isForLeader ? {} : { index: String(index), wait: `${waitMs / 1_000}s`, stale: "" };
       // Consul adds up to a sixteenth to the wait.
       const request = { path: this.path(below, { ...query, ...blocking }), waitMs: waitMs * 1.1, signal };
@@ -64,8 +69,10 @@ export class ConsulApi {
         continue;
       }
       if (isResult && next < index) throw new Error("Consul's index has fallen, so it has lost data");
-      if (!isResult || next !== index) heard(request, response);
-      index = next;
+      // A change of the token's rules changes the result, but not its index.
+      const showing = `${response.body.length} ${isFiltered(response)}`;
+      if (!isResult || next !== index || showing !== shown) heard(request, response);
+      [index, shown] = [next, showing];
       await sleep(clock, Math.max(50, 3 * (clock.now() - startedAt)), signal);
     }
   }

@@ -1,12 +1,12 @@
 /** Consul's KV store: https://developer.hashicorp.com/consul/api-docs/kv */
 
 import { z } from "zod";
-import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
-import { bodyOf, refusalOf, type Remote } from "../remote.ts";
-import type { Listener, Put, Refusal, Target } from "../side.ts";
+import { copyOfKey, keyEntry, unreadableKey, type Key, type KeyEntry, type KeySide } from "../keys.ts";
+import { bodyOf, refusalOf, unexpected, type Remote } from "../remote.ts";
+import type { Listener, Put, Refusal } from "../side.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
 import { untilFirstEnds } from "../tasks.ts";
-import { ConsulApi } from "./consul-api.ts";
+import { ConsulApi, isFiltered } from "./consul-api.ts";
 
 const pairs = z.array(
   z.object({
@@ -18,10 +18,13 @@ const pairs = z.array(
   }),
 );
 
+/** Consul limits both a value and a transaction to 512 KiB, and base64 makes the value a third longer. */
+const transactionBytesMax = 256 * 1_024;
+
 /** Node has it, and TypeScript does not know it yet. */
 const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => object };
 
-export class ConsulKeysSide implements Target<Key> {
+export class ConsulKeysSide implements KeySide {
   readonly name: string;
   readonly isHome: boolean;
   readonly fit = copyOfKey;
@@ -41,10 +44,13 @@ export class ConsulKeysSide implements Target<Key> {
       this.#api.watchResponses(`kv/${pathOf(prefix)}`, { recurse: "" }, over, (request, response) => {
         // Flags have 64 bits, which a number of JavaScript does not. A quote within a JSON string has a backslash.
         const body = response.body.replaceAll(/(?<=[{,]\s*"Flags":\s*)\d+/g, '"$&"');
-        lists.set(
-          prefix,
-          response.status === 404 ? [] : bodyOf(request, { ...response, body }, pairs).map(entryOf),
-        );
+        const keys =
+          response.status === 404 ? [] : bodyOf(request, { ...response, body }, pairs).map(entryOf);
+        if (isFiltered(response))
+          keys.push(
+            unreadableKey(`${prefix}(hidden keys)`, "the link's token may not read all keys of this prefix"),
+          );
+        lists.set(prefix, keys);
         if (lists.size === this.#prefixes.length) listener.listed([...lists.values()].flat());
       });
     await untilFirstEnds(
@@ -53,8 +59,19 @@ export class ConsulKeysSide implements Target<Key> {
     );
   }
 
+  async lacks(name: string, signal: AbortSignal): Promise<boolean> {
+    const [request, response] = await this.#transact({ Verb: "get", Key: name }, signal);
+    if (![200, 403, 409].includes(response.status)) throw unexpected(request, response);
+    return response.status === 409 && response.body.includes(`doesn't exist"`);
+  }
+
   put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {
     return inParallel(puts, ({ copy: { value }, present }) => {
+      if (value.bytes.length > transactionBytesMax && fitsInPath(value.name)) {
+        const query = { cas: present?.version ?? "0", flags: value.facts };
+        const path = this.#api.path(`kv/${pathOf(value.name)}`, query);
+        return this.#api.http.write({ method: "PUT", path, body: value.bytes, signal });
+      }
       const content = { Value: value.bytes.toString("base64"), Flags: rawJSON(value.facts) };
       return this.#apply(
         { Verb: "cas", Key: value.name, Index: Number(present?.version ?? 0), ...content },
@@ -69,16 +86,21 @@ export class ConsulKeysSide implements Target<Key> {
     );
   }
 
-  /** As a transaction, because a URL cannot name every key. */
   async #apply(operation: object, signal: AbortSignal): Promise<Refusal> {
+    const [request, response] = await this.#transact(operation, signal);
+    const hasLostRace = response.status === 409 && /is stale|has changed/.test(response.body);
+    return hasLostRace ? null : refusalOf(request, response);
+  }
+
+  /** A transaction can name every key, and a URL cannot. */
+  async #transact(operation: object, signal: AbortSignal) {
     const request = {
       method: "PUT",
       path: this.#api.path("txn"),
       body: [{ KV: operation }],
       signal,
     } as const;
-    const response = await this.#api.http.ask(request);
-    return response.status === 409 && response.body.includes("stale") ? null : refusalOf(request, response);
+    return [request, await this.#api.http.ask(request)] as const;
   }
 
   close(): void {
@@ -95,6 +117,11 @@ function entryOf({
 }: z.output<typeof pairs>[number]): KeyEntry {
   const key = { name, bytes: Buffer.from(Value ?? "", "base64"), facts: Flags, isLeased: Boolean(Session) };
   return keyEntry(key, { version: String(ModifyIndex), mayAnnounce: false });
+}
+
+/** Consul redirects a path with an empty part, `.` or `..`. */
+function fitsInPath(name: string): boolean {
+  return name.split("/").every((part) => !["", ".", ".."].includes(part));
 }
 
 function pathOf(name: string): string {

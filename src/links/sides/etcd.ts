@@ -52,6 +52,8 @@ export interface EtcdSettings {
   readonly written: readonly string[];
   readonly mark: string;
   readonly isHome: boolean;
+  /** Whether a key of this name is a provider's only if it has a lease. A setting can look like a provider's key. */
+  readonly needsLease?: (name: string) => boolean;
 }
 
 /** What the listener was told of one prefix. */
@@ -266,7 +268,11 @@ export class EtcdSide implements KeySide {
       facts: "",
       isLeased: lease !== "0",
     };
-    return keyEntry(given, { version, owner: this.#ownerOf(BigInt(lease)), mayAnnounce: true });
+    return keyEntry(given, {
+      version,
+      owner: this.#ownerOf(BigInt(lease)),
+      mayAnnounce: given.isLeased || !this.#settings.needsLease?.(given.name),
+    });
   }
 
   #ownerOf(lease: bigint): Owner {

@@ -24,6 +24,8 @@ export interface ZooKeeperSettings {
   readonly written: readonly string[];
   readonly mark: string;
   readonly isHome: boolean;
+  /** Whether a key of this name is a provider's only if it has a session. A setting can look like a provider's key. */
+  readonly needsLease?: (name: string) => boolean;
 }
 
 interface Node {
@@ -246,7 +248,7 @@ export class ZooKeeperSide implements KeySide {
       {
         version: `${stat.modifiedZxid} ${isProtected} ${warning ?? ""}`,
         owner: this.#owners.get(stat.session) ?? "original",
-        mayAnnounce: true,
+        mayAnnounce: isLeased || !this.#settings.needsLease?.(name),
       },
     );
     if (!isProtected) return { ...entry, warning };
@@ -274,7 +276,7 @@ export class ZooKeeperSide implements KeySide {
         return refusalFor(await this.#create(connection, value.name, dataOf(value), value.provider !== null));
       const stat = await this.#statIfUnchanged(connection, present);
       if (stat === null) return null;
-      if (stat.session !== 0n && stat.session !== connection.sessionId)
+      if (stat.session !== 0n && (stat.session !== connection.sessionId || isPersistent(value)))
         return this.#takeOver(connection, value, stat);
       const set = await connection.ask("setData", (request) =>
         request.text(value.name).buffer(dataOf(value)).int(stat.version),
@@ -380,7 +382,7 @@ export class ZooKeeperSide implements KeySide {
   async #takeOver(connection: Connection, key: Key, { version }: Stat): Promise<Refusal> {
     const results = await transact(connection, [
       ["delete", (request) => request.text(key.name).int(version)],
-      ["create", (request) => writeCreate(request, key.name, dataOf(key), true)],
+      ["create", (request) => writeCreate(request, key.name, dataOf(key), !isPersistent(key))],
     ]);
     return refusalFor(results.find((error) => error !== errors.none) ?? errors.none);
   }

@@ -1,0 +1,87 @@
+/** `links settle`: an operator says which side is right about keys that differ, and the other side is made equal. */
+
+import { compareText } from "../base/lib/names.ts";
+import { parseAddress } from "./address.ts";
+import type { LinkContext } from "./context.ts";
+import { deleteKeys } from "./delete-keys.ts";
+import { areEqual, foldersIn, obstacleOf, pairsOf, type Pair } from "./key-comparison.ts";
+import { whenListed } from "./list-once.ts";
+import type { Step } from "./operations.ts";
+import type { LinkRecord } from "./record.ts";
+import { isUnder } from "./settings.ts";
+import { Wiring } from "./wiring.ts";
+
+export interface Settlement {
+  /** The side whose values stay. `here` is this cluster. */
+  readonly keep: "here" | "there";
+  readonly names: readonly string[];
+  readonly arePrefixes: boolean;
+  /** Whether a key that the kept side lacks is deleted. */
+  readonly mayDelete: boolean;
+  readonly isDryRun: boolean;
+}
+
+/** One step for each key that differed: `skip` if it still does. `unknown`: the names that neither side has. */
+export async function settleKeys(
+  context: LinkContext,
+  record: LinkRecord,
+  { keep, names, arePrefixes, mayDelete, isDryRun }: Settlement,
+  signal: AbortSignal,
+): Promise<{ readonly steps: readonly Step[]; readonly unknown: readonly string[] }> {
+  const { kind } = parseAddress(record.settings.url);
+  const covers = (given: string, name: string): boolean =>
+    arePrefixes ? isUnder(kind, [given], name) : given === name;
+  const wiring = new Wiring(context, record);
+  const [here, there] = [wiring.homeKeys!, wiring.old.keys!];
+  const [source, target] = keep === "here" ? [here, there] : [there, here];
+  const compare = () => {
+    const [originals, entries] = [source.listing.entries!, target.listing.entries!];
+    const folders = foldersIn(entries);
+    const pairs = [...pairsOf(originals, entries, wiring.isCopiedKey)]
+      .filter(({ name }) => names.some((given) => covers(given, name)))
+      .sort((left, right) => compareText(left.name, right.name));
+    const differs = ({ name, original, present }: Pair): boolean =>
+      !areEqual(original, present) && (original !== undefined || mayDelete || !folders.has(name));
+    return { pairs, different: pairs.filter(differs) };
+  };
+  const reasons = new Map<string, string | null | undefined>();
+  const write = async (pairs: readonly Pair[]): Promise<void> => {
+    const puts = pairs.flatMap(({ original, present }) => (original ? [{ copy: original, present }] : []));
+    for (const [i, refusal] of (await target.side.put(puts, signal)).entries())
+      reasons.set(puts[i]!.copy.id, refusal);
+    const keys = pairs.flatMap(({ original, present }) => (original ? [] : [present!])).reverse();
+    const ends = { source: source.side, target: target.side, logger: context.logger };
+    for (const [i, refusal] of (await deleteKeys(ends, keys, signal)).entries())
+      reasons.set(keys[i]!.id, refusal);
+  };
+
+  try {
+    const { pairs, different } = await whenListed([here, there], signal, async () => {
+      const found = compare();
+      for (const pair of found.different) {
+        const isSpared = pair.original === undefined && !mayDelete;
+        reasons.set(
+          pair.name,
+          obstacleOf(pair) ?? (isSpared ? "it would be deleted, which needs --delete" : null),
+        );
+      }
+      if (!isDryRun) await write(found.different.filter(({ name }) => !reasons.get(name)));
+      return found;
+    });
+    // A write that loses a race is not refused, so only a new look shows the result.
+    if (!isDryRun && different.length > 0)
+      for (const { name } of (await whenListed([here, there], signal, async () => compare())).different)
+        reasons.set(name, reasons.get(name) ?? "it has changed meanwhile");
+    const flow = keep === "here" ? "keys out" : "keys in";
+    return {
+      steps: different.map(({ name: id, original, present }): Step => {
+        const why = reasons.get(id);
+        if (why) return { flow, action: "skip", id, why };
+        return { flow, action: !original ? "remove" : present ? "update" : "create", id };
+      }),
+      unknown: names.filter((given) => !pairs.some(({ name }) => covers(given, name))),
+    };
+  } finally {
+    wiring.close();
+  }
+}
