@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { queryString } from "../../client/cluster/paths.ts";
+import { clock } from "../../client/lib/clock.ts";
 import { RemoteHttp, type Remote } from "../remote.ts";
 import type { Entry, Listener } from "../side.ts";
 
@@ -58,6 +59,8 @@ const event = z.discriminatedUnion("type", [
 
 /** The server ends each watch after this time, which shows that the connection works. */
 const watchSeconds = 30;
+/** A watch that ends sooner, and without an event, has failed. client-go's reflector has the same rule. */
+const watchMsMin = 1_000;
 
 export class KubernetesApi {
   readonly http: RemoteHttp;
@@ -126,12 +129,17 @@ export class KubernetesApi {
     for (let { resourceVersion } = listed; ; listener.changed([], [])) {
       const watch = { watch: 1, resourceVersion, allowWatchBookmarks: "true", timeoutSeconds: watchSeconds };
       const request = { path: this.slicesPath + queryString({ labelSelector, ...watch }), signal };
+      const startedAt = clock.now();
       for await (const { type, object } of this.http.lines(request, event, (watchSeconds + 10) * 1_000)) {
         // "Gone" arrives like this too, inside a response with status 200.
         if (type === "ERROR") throw new Error(`Kubernetes ended the watch: ${object.message}`);
         resourceVersion = object.metadata.resourceVersion;
         if (type !== "BOOKMARK") apply(object, type === "DELETED");
       }
+      if (resourceVersion === watch.resourceVersion && clock.now() - startedAt < watchMsMin)
+        throw new Error("Kubernetes ended the watch at once");
+      // An API server that has lost its etcd still serves watches from its cache. Only a list fails there.
+      await this.http.read({ path: this.slicesPath + queryString({ limit: 1 }), signal }, page);
     }
   }
 }

@@ -1,7 +1,7 @@
 /** Chosen services as Kubernetes Services without a selector, with EndpointSlices that the link writes. */
 
 import { hash } from "node:crypto";
-import { BlockList, isIP } from "node:net";
+import { BlockList, isIP, SocketAddress } from "node:net";
 import { z } from "zod";
 import { inParallel } from "../../client/lib/in-parallel.ts";
 import { queryString } from "../../client/cluster/paths.ts";
@@ -33,7 +33,7 @@ for (const subnet of [
   "127.0.0.0/8",
   "169.254.0.0/16",
   "224.0.0.0/24",
-  "::/127",
+  "::/96",
   "fe80::/10",
   "ff02::/16",
 ]) {
@@ -41,7 +41,11 @@ for (const subnet of [
   refusedAddresses.addSubnet(address, Number(bits), address.includes(":") ? "ipv6" : "ipv4");
 }
 
-const kubernetesService = z.object({ metadata: objectMeta });
+const kubernetesService = z.object({
+  metadata: objectMeta,
+  spec: z.object({ selector: z.record(z.string(), z.string()).nullish() }),
+});
+type Service = z.output<typeof kubernetesService>;
 type ServiceMeta = z.output<typeof objectMeta>;
 
 interface Change {
@@ -67,6 +71,11 @@ export class KubernetesExport implements Target<LinkedInstance> {
     return `${linkLabel}=${this.#link}`;
   }
 
+  /** If a Service gets a selector, Kubernetes writes slices of its own, and gives them the Service's labels. */
+  get #ownSlices(): string {
+    return `${this.#selector},${labels.managedBy}=${manager}`;
+  }
+
   follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
     const entriesOf = (service: string, slices: readonly Slice[]): readonly InstanceEntry[] =>
       slices.flatMap(({ ports, endpoints }) =>
@@ -76,11 +85,12 @@ export class KubernetesExport implements Target<LinkedInstance> {
           return { ...copy, owner: "this link", version: copy.digest };
         }),
       );
-    return this.#api.follow(this.#selector, entriesOf, listener, signal);
+    return this.#api.follow(this.#ownSlices, entriesOf, listener, signal);
   }
 
   fit(original: LinkedInstance): Copy<LinkedInstance> | Unsupported {
-    const { service, host, port, zone } = original;
+    const { service, port, zone } = original;
+    const host = canonical(original.host);
     const family = isIP(host);
     if (family === 0) return { unsupported: `Kubernetes needs an IP address, and ${host} is a host name` };
     if (port === 0 || refusedAddresses.check(host, family === 4 ? "ipv4" : "ipv6"))
@@ -108,9 +118,9 @@ export class KubernetesExport implements Target<LinkedInstance> {
       { path, signal },
       z.object({ items: z.array(kubernetesService) }),
     );
-    for (const { metadata } of body.items) {
-      const refusal = await this.#delete(this.#api.servicesPath, metadata, signal);
-      if (refusal !== null) throw new Error(`the Service ${metadata.name} stays: ${refusal}`);
+    for (const service of body.items) {
+      const refusal = await this.#deleteService(service, signal);
+      if (refusal !== null) throw new Error(`the Service ${service.metadata.name} stays: ${refusal}`);
     }
   }
 
@@ -129,8 +139,7 @@ export class KubernetesExport implements Target<LinkedInstance> {
   async #applyTo(name: string, changes: readonly Change[], signal: AbortSignal): Promise<Refusal> {
     const added = changes.filter(({ isRemoval }) => !isRemoval).map(({ instance }) => instance);
     const owner = await this.#service(name, added[0]?.port, signal);
-    if (typeof owner === "string" && added.length > 0) return owner;
-    const { slices } = await this.#api.list(`${this.#selector},${labels.service}=${name}`, signal);
+    const { slices } = await this.#api.list(`${this.#ownSlices},${labels.service}=${name}`, signal);
     const drafts = slices.map((slice) => ({
       ...slice,
       metadata: slice.metadata as ServiceMeta | null,
@@ -143,7 +152,8 @@ export class KubernetesExport implements Target<LinkedInstance> {
         (draft) => draft.addressType === addressType && draft.ports[0]?.port === port,
       );
       let draft = alike.find(({ endpoints }) => endpoints.some(({ addresses }) => addresses[0] === host));
-      if (isRemoval && draft === undefined) continue;
+      // Without its Service the link adds no endpoint. Those that it has written still get calls, so it keeps them true.
+      if (draft === undefined && (isRemoval || typeof owner === "string")) continue;
       draft ??= alike.find(({ endpoints }) => endpoints.length < endpointsMax);
       if (draft === undefined)
         drafts.push(
@@ -161,10 +171,10 @@ export class KubernetesExport implements Target<LinkedInstance> {
       draft.isChanged = true;
     }
 
-    const { slicesPath, servicesPath } = this.#api;
+    const { slicesPath } = this.#api;
     for (const { isChanged, metadata, ...content } of drafts) {
       if (!isChanged) continue;
-      const body = { metadata: metadata ?? this.#newSlice(name, owner as ServiceMeta), ...content };
+      const body = { metadata: metadata ?? this.#newSlice(name, owner as Service), ...content };
       const refusal =
         metadata === null
           ? await this.#write({ method: "POST", path: slicesPath, body, signal })
@@ -173,12 +183,18 @@ export class KubernetesExport implements Target<LinkedInstance> {
             : await this.#write({ method: "PUT", path: `${slicesPath}/${metadata.name}`, body, signal });
       if (refusal !== null) return refusal;
     }
+    if (typeof owner === "string") return added.length > 0 ? owner : null;
     const isUnused = !this.#exported.has(name) && drafts.every(({ endpoints }) => endpoints.length === 0);
-    return isUnused && typeof owner !== "string" ? this.#delete(servicesPath, owner, signal) : null;
+    return isUnused ? this.#deleteService(owner, signal) : null;
+  }
+
+  /** A Service that somebody has given a selector serves pods now, and stays. */
+  async #deleteService({ metadata, spec }: Service, signal: AbortSignal): Promise<Refusal> {
+    return spec.selector ? null : this.#delete(this.#api.servicesPath, metadata, signal);
   }
 
   /** The link's own Service, or why there is none. With a port, it creates a missing one. It never changes one. */
-  async #service(name: string, port: number | undefined, signal: AbortSignal): Promise<ServiceMeta | string> {
+  async #service(name: string, port: number | undefined, signal: AbortSignal): Promise<Service | string> {
     let request: Request = { path: `${this.#api.servicesPath}/${name}`, signal };
     let response = await this.#api.http.ask(request);
     if (response.status === 404 && port !== undefined) {
@@ -190,13 +206,13 @@ export class KubernetesExport implements Target<LinkedInstance> {
       response = await this.#api.http.ask(request);
     }
     if (!isSuccess(response)) return refusalOf(request, response) ?? "";
-    const { metadata } = bodyOf(request, response, kubernetesService);
-    return metadata.labels[linkLabel] === this.#link
-      ? metadata
+    const service = bodyOf(request, response, kubernetesService);
+    return service.metadata.labels[linkLabel] === this.#link
+      ? service
       : `Kubernetes has another Service named ${name}`;
   }
 
-  #newSlice(name: string, { uid }: ServiceMeta): object {
+  #newSlice(name: string, { metadata: { uid } }: Service): object {
     return {
       generateName: `${name}-`,
       labels: { [labels.service]: name, [labels.managedBy]: manager, [linkLabel]: this.#link },
@@ -218,6 +234,13 @@ export class KubernetesExport implements Target<LinkedInstance> {
     const hasLostRace = request.method !== "POST" && [404, 409].includes(response.status);
     return hasLostRace ? null : refusalOf(request, response);
   }
+}
+
+/** Kubernetes refuses a whole slice for one address in another spelling: `fd00:0:0:0:0:0:0:1`, `::ffff:10.0.0.1`. */
+function canonical(host: string): string {
+  if (isIP(host) !== 6) return host;
+  const { address } = new SocketAddress({ address: host.replace(/%.*/, ""), family: "ipv6" });
+  return address.replace(/^::ffff:(?=\d+\.)/, "");
 }
 
 function copyOf(

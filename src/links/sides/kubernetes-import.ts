@@ -57,7 +57,8 @@ function entriesOf(name: string, slices: readonly Slice[]): readonly InstanceEnt
           // An endpoint without conditions is ready.
           status: conditions?.terminating === true ? "draining" : conditions?.ready === false ? "down" : "up",
         };
-        const id = joinNames(service, value.id);
+        // The port `admin` of `api` and the Service `api-admin` may have the same pods, and must not remove each other.
+        const id = joinNames(isMain ? name : `${name}:${portName}`, value.id);
         if (entries.get(id)?.value.status !== "up")
           entries.set(id, { id, value, owner: "original", digest: "", version: digestOf(value) });
       }
