@@ -9,7 +9,7 @@ import { inParallel } from "../../client/lib/in-parallel.ts";
 import { Bell, untilFirstEnds } from "../tasks.ts";
 import { clock, sleep } from "../../client/lib/clock.ts";
 import { sorted } from "../instances.ts";
-import { copyOfKey, keyEntry, type Key, type KeyEntry, type KeySide } from "../keys.ts";
+import { copyOfKey, keyEntry, unreadableKey, type Key, type KeyEntry, type KeySide } from "../keys.ts";
 import { bodyOf, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
 import { digestOf, type Listener, type Put, type Refusal } from "../side.ts";
 import { dataOf, isAbsent, isVersion3, NacosApi } from "./nacos-api.ts";
@@ -25,7 +25,7 @@ const names = [
 ] as const;
 const total = z.object({ totalCount: z.number() });
 const overview = total.extend({ pageItems: z.array(listedInVersion3) });
-const betaRelease = z.object({ data: z.object({}).nullish() });
+const betaRelease = z.object({ code: z.number().optional(), data: z.object({}).nullish() });
 const details = z.object({
   appName: text,
   desc: text,
@@ -40,6 +40,7 @@ const configuration = details.extend({
   effect: text,
   schema: text,
 });
+type Configuration = z.output<typeof configuration>;
 
 /** Nacos stores any other type as `text`. */
 const nacosTypes = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
@@ -90,18 +91,12 @@ export class NacosConfigurationsSide implements KeySide {
         [knownCount, namesDueAt] = [count, clock.now() + namesEveryMs];
         for (const id of entries.keys()) if (!modifiedAt.has(id)) entries.delete(id);
         for (const [id, time] of modifiedAt) {
-          if (entries.has(id) && before.get(id) === time) continue;
+          if (entries.has(id) && !entries.get(id)?.value.isUnreadable && before.get(id) === time) continue;
           if (isRead(id)) this.#changed.add(id);
           else entries.set(id, entryOf(id, { content: "" }, { unsupported: "the link does not read it" }));
         }
       }
-      const changed = [...this.#changed];
-      this.#changed.clear();
-      await inParallel(changed, async (id) => {
-        const entry = await this.#read(id, signal);
-        if (entry !== null) entries.set(id, entry);
-        else if (entries.delete(id)) namesDueAt = -Infinity;
-      });
+      if (await this.#readChanged(entries, signal)) namesDueAt = -Infinity;
       listener.listed([...entries.values()]);
 
       // Nacos' listener may lag behind its database, and then reports the same change at once.
@@ -113,11 +108,40 @@ export class NacosConfigurationsSide implements KeySide {
         while (isQuiet() && (await this.#poll(over)) === knownCount && isQuiet())
           await this.#hasWritten.wait(pollMs, over);
       };
-      const read = version === 1 ? [...entries.values()].filter(({ id }) => isRead(id)) : [];
+      // One name that Nacos refuses would fail the listener for all.
+      const read = version === 1 ? [...entries.values()].filter(({ id }) => this.#md5s.has(id)) : [];
       const batches = Map.groupBy(read, (_, i) => Math.floor(i / listenedMax)).values();
       const listeners = batches.map((batch) => (over: AbortSignal) => this.#listen(batch, over));
       await untilFirstEnds(signal, [poll, ...listeners]);
     }
+  }
+
+  /** Returns whether one has gone or has become unreadable. The names are then due, which also tries it once more. */
+  async #readChanged(entries: Map<string, KeyEntry>, signal: AbortSignal): Promise<boolean> {
+    const changed = [...this.#changed];
+    this.#changed.clear();
+    const unread = new Map<string, string>();
+    await inParallel(changed, async (id) => {
+      const found = await this.#stored(id, signal);
+      this.#md5s.delete(id);
+      if (found === null || typeof found === "string") unread.set(id, found ?? "the response is empty");
+      else {
+        this.#md5s.set(id, found.md5 ?? "");
+        entries.set(id, entryOf(id, found, await this.#remarksOn(id, signal)));
+      }
+    });
+    if (unread.size === 0) return false;
+    // Only the names tell whether these exist. In version 1, even "not found" is just an empty response.
+    const existing = await this.#names(signal);
+    let isNews = false;
+    for (const [id, why] of unread) {
+      if (!existing.has(id)) isNews = entries.delete(id) || isNews;
+      else if (!entries.get(id)?.value.isUnreadable) {
+        entries.set(id, unreadableKey(id, `it cannot be read: ${why}`));
+        isNews = true;
+      }
+    }
+    return isNews;
   }
 
   /**
@@ -163,31 +187,30 @@ export class NacosConfigurationsSide implements KeySide {
     }
   }
 
-  async #read(id: string, signal: AbortSignal): Promise<KeyEntry | null> {
-    const found = await this.#stored(id, signal);
-    this.#md5s.delete(id);
-    if (found === null) return null;
-    this.#md5s.set(id, found.md5 ?? "");
+  async #remarksOn(id: string, signal: AbortSignal): Promise<Pick<Key, "unsupported" | "omitted">> {
     if (this.#nameOf(id).dataId.startsWith("cipher-"))
-      return entryOf(id, found, { unsupported: "Nacos encrypts it with a key of its own" });
-    if (this.isHome) return entryOf(id, found);
+      return { unsupported: "Nacos encrypts it with a key of its own" };
+    if (this.isHome) return {};
     const asked = await this.#api.ask("beta", this.#nameOf(id), { signal });
+    if (isAbsent(asked[1])) return {};
     // A Nacos 3.0.3 cluster with the embedded database serves beta releases, but always fails this request.
-    if (!isSuccess(asked[1]) && asked[1].body.includes("RowMapper must not be null"))
-      return entryOf(id, found, {
-        omitted: "Nacos cannot say whether it has a beta release, which would not be copied",
-      });
-    const hasBeta = !isAbsent(asked[1]) && Boolean(bodyOf(...asked, betaRelease).data);
-    return entryOf(id, found, hasBeta ? { omitted: "its beta release is not copied" } : {});
+    const beta = refusalOf(...asked) === null ? bodyOf(...asked, betaRelease) : null;
+    // Version 1 sends a failure with status 200.
+    if (beta === null || beta.code === 500)
+      return { omitted: "Nacos cannot say whether it has a beta release, which would not be copied" };
+    return beta.data ? { omitted: "its beta release is not copied" } : {};
   }
 
-  /** From Nacos' database. The read for clients uses a cache, and may return a beta release. */
-  async #stored(id: string, signal: AbortSignal): Promise<z.output<typeof configuration> | null> {
+  /**
+   * From Nacos' database. The read for clients uses a cache, and may return a beta release. A text says why Nacos refuses
+   * this one. For example, it refuses some names that its earlier releases have stored.
+   */
+  async #stored(id: string, signal: AbortSignal): Promise<Configuration | string | null> {
     const asked = await this.#api.ask("configuration", this.#nameOf(id), { signal });
     const isMissing = isVersion3(asked)
       ? isAbsent(asked[1])
       : asked[1].status === 200 && asked[1].body === "";
-    return isMissing ? null : dataOf(asked, configuration);
+    return isMissing ? null : (refusalOf(...asked) ?? dataOf(asked, configuration));
   }
 
   async lacks(id: string, signal: AbortSignal): Promise<boolean> {
@@ -227,6 +250,7 @@ export class NacosConfigurationsSide implements KeySide {
     write: () => ReturnType<NacosApi["ask"]>,
   ): Promise<Refusal> {
     const found = await this.#stored(id, signal);
+    if (typeof found === "string") return found;
     const isUnchanged = (found === null ? undefined : entryOf(id, found).digest) === known?.digest;
     const refusal = isUnchanged ? refusalOf(...(await write())) : null;
     this.#changed.add(id);
@@ -243,7 +267,7 @@ export class NacosConfigurationsSide implements KeySide {
 /** Has only what both sides store alike, so that a copy has the digest of its original. */
 function entryOf(
   name: string,
-  { content, type, md5: _, use, effect, schema, ...others }: z.output<typeof configuration>,
+  { content, type, md5: _, use, effect, schema, ...others }: Configuration,
   remarks: Pick<Key, "unsupported" | "omitted"> = {},
 ): KeyEntry {
   // Tags are a set in Nacos.

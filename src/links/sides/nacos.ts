@@ -24,6 +24,7 @@ import {
   foreignEntry,
   foreignMarks,
   sorted,
+  takesCalls,
   type InstanceEntry,
   type LinkedInstance,
   type Metadata,
@@ -46,7 +47,8 @@ const listedHost = z.object({
   valid: z.boolean().nullish(),
   healthy: z.boolean().nullish(),
   enabled: z.boolean().nullish(),
-  weight: z.number().nullish(),
+  // Nacos also takes "NaN", which its Java client counts as 1.
+  weight: z.number().nullish().catch(1),
   metadata: z.record(z.string(), z.coerce.string()).nullish(),
   // The catalog of version 1 leaves these details out.
   ephemeral: z.boolean().optional(),
@@ -82,6 +84,8 @@ const silenceMsMax = 180_000;
 const timeoutKeys = ["preserved.heart.beat.timeout", "preserved.ip.delete.timeout"];
 /** Begins the digest of a copy that was written as unhealthy. Another copy is unhealthy only for lack of heartbeats. */
 const unhealthySign = "!";
+/** Begins the digest of a healthy copy that was written as disabled, or with the weight 0. */
+const drainedSign = "~";
 /** Nacos lists a write after about a second. */
 const listedWithinMs = 3_000;
 /** Nacos keeps an update for a minute after its instance has gone, and a little longer until it cleans up. */
@@ -169,10 +173,12 @@ export class NacosSide implements Target<LinkedInstance> {
 
   /** Without the instances that have gone since the catalog was read. */
   async #detailedEntries(cluster: Cluster, signal: AbortSignal): Promise<readonly InstanceEntry[]> {
-    if (cluster.hosts.every(({ ephemeral }) => ephemeral !== undefined))
-      return cluster.hosts.map((host) => this.#entryOf(cluster, host));
+    const asListed = () => cluster.hosts.map((host) => this.#entryOf(cluster, host));
+    if (cluster.hosts.every(({ ephemeral }) => ephemeral !== undefined)) return asListed();
     const name = { ...this.#namespace, serviceName: groupedName(cluster.service), clusterName: cluster.name };
     const asked = await this.#api.ask("instances", { ...name, ...onePage }, { signal });
+    // Nacos refuses some names that it has stored, and groups that the user may only list. The catalog has what calls need.
+    if ([400, 403].includes(asked[1].status)) return asListed();
     const list = isAbsent(asked[1]) ? [] : dataOf(asked, ...clusterDetails);
     const details = new Map(list.map((one) => [`${one.ip} ${one.port}`, one]));
     return cluster.hosts.flatMap((host) => {
@@ -198,6 +204,9 @@ export class NacosSide implements Target<LinkedInstance> {
       metadata: { ...fields.metadata, ...(details.ephemeral === false && { [facts.persistent]: "true" }) },
     };
     const entry = foreignEntry(idOf(instance), instance, this.#mark);
+    // Nacos probes a persistent copy, so `keepAlive` cannot make it unhealthy.
+    if (entry.owner === "this link" && details.ephemeral === false && getsUnwantedCalls(entry))
+      return { ...entry, warning: "an edit in Nacos keeps it online, although its original takes no calls" };
     return entry.owner === "another link" ? { ...entry, id: `${entry.id} (copy of another link)` } : entry;
   }
 
@@ -250,7 +259,8 @@ export class NacosSide implements Target<LinkedInstance> {
       metadata: sorted(Object.entries(metadata)),
     };
     const omitted = lacks.length === 0 ? undefined : `Nacos does not take ${lacks.join(", or ")}`;
-    return { id: idOf(value), value, digest: (healthy ? "" : unhealthySign) + digestOf(value), omitted };
+    const sign = healthy ? (takesCalls(value) ? "" : drainedSign) : unhealthySign;
+    return { id: idOf(value), value, digest: sign + digestOf(value), omitted };
   }
 
   /** Long timeouts let a copy outlive its link. If they do not fit, only those that the original has are raised. */
@@ -327,28 +337,34 @@ export class NacosSide implements Target<LinkedInstance> {
 
   /** A heartbeat without the instance never registers it, so it cannot bring back a removed copy. */
   async keepAlive(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<void> {
-    const updated = copies.filter(({ id }) => this.#updated.has(id));
-    await inParallel(updated, (copy) => this.#unmarkUpdate(copy, signal));
     this.#renewedAt = new Map(copies.map(({ id }) => [id, this.#renewedAt.get(id) ?? -Infinity]));
-    const due = copies.filter(({ id, value }) => {
+    const due = copies.filter((copy) => {
+      const { id, value } = copy;
       const { ephemeral, metadata } = nacosHost(value);
       const { instanceHeartBeatTimeOut, ipDeleteTimeout } = heartbeatTimes(metadata);
       const isShort = Math.min(instanceHeartBeatTimeOut, ipDeleteTimeout) < silenceMsMax;
-      return ephemeral && (isShort || clock.now() - this.#renewedAt.get(id)! >= keepAliveMs);
+      const isOld = clock.now() - this.#renewedAt.get(id)! >= keepAliveMs;
+      return ephemeral && (isShort || isOld || getsUnwantedCalls(copy));
     });
+    const { healthy = [], unhealthy = [] } = Object.groupBy(due, (copy) =>
+      mustBeUnhealthy(copy) ? "unhealthy" : "healthy",
+    );
+    await inParallel(healthy, async ({ id, value }) => {
+      const asked = await this.#api.ask("heartbeat", this.#nameOf(value), { signal });
+      if (isSuccess(asked[1]) || isAbsent(asked[1])) this.#renewedAt.set(id, clock.now());
+      // These concern one copy, which stays due. For example, the server that is responsible for it has failed.
+      else if (![400, 500].includes(asked[1].status)) throw unexpected(...asked);
+    });
+    const updated = copies.filter(({ id }) => this.#updated.has(id));
+    await inParallel(updated, (copy) => this.#unmarkUpdate(copy, signal));
     // A heartbeat would make an unhealthy copy healthy, so that one is registered again.
-    const unhealthy = due.filter(({ digest }) => digest.startsWith(unhealthySign));
     const listed = await this.#listedAt(unhealthy, signal);
-    await inParallel(due, async ({ id, value, digest }) => {
-      if (!digest.startsWith(unhealthySign)) {
-        const asked = await this.#api.ask("heartbeat", this.#nameOf(value), { signal });
-        if (!isSuccess(asked[1]) && !isAbsent(asked[1])) throw unexpected(...asked);
-      } else if (!this.#written.has(id) && listed.get(id)?.some((one) => one.digest === digest) === true) {
-        await this.#register({ ...value, status: "down" }, digest, signal);
-        // It may have overtaken another write, which must then be repeated.
-        this.#written.delete(id);
-      }
-      this.#renewedAt.set(id, clock.now());
+    await inParallel(unhealthy, async ({ id, value, digest }) => {
+      if (this.#written.has(id) || listed.get(id)?.some((one) => one.digest === digest) !== true) return;
+      const refusal = await this.#register({ ...value, status: "down" }, digest, signal);
+      // It may have overtaken another write, which must then be repeated.
+      this.#written.delete(id);
+      if (refusal === null) this.#renewedAt.set(id, clock.now());
     });
   }
 
@@ -426,6 +442,20 @@ function nacosHost(instance: LinkedInstance) {
     healthy: status === "up" || status === "draining",
     ephemeral: metadata[facts.persistent] === undefined,
   });
+}
+
+function getsUnwantedCalls(copy: InstanceEntry): boolean {
+  return takesCalls(copy.value) && mustBeUnhealthy(copy);
+}
+
+/**
+ * After an update in Nacos, its `enabled` and its weight beat those of every registration. Only the health can then keep
+ * calls away from the copy of a drained provider. An update by the link would outlive the copy.
+ */
+function mustBeUnhealthy({ digest, value }: InstanceEntry): boolean {
+  if (!digest.startsWith(drainedSign)) return digest.startsWith(unhealthySign);
+  const { enabled, weight } = nacosHost(value);
+  return enabled && weight > 0;
 }
 
 function fits(metadata: Metadata): boolean {

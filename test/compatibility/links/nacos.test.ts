@@ -12,6 +12,7 @@ import {
   expectSoon,
 } from "../../links/nacos-round-trip.ts";
 import { needsAddressIn } from "../../support/needs.ts";
+import { pollFor } from "../../support/running-time.ts";
 import { build, startServers } from "../clients.ts";
 import { keepCalling } from "./keep-calling.ts";
 import { temporaryFolder } from "./servers.ts";
@@ -52,6 +53,51 @@ test.for([{ enabled: true }, { enabled: false }])(
     await expectReturnAfterEdit(realNacos(context), edit);
   },
 );
+
+test.for([{ enabled: false }, { weight: 0 }])(
+  "a drain by %o reaches a copy that an operator has saved in the console, and so does its end",
+  async (drain, context) => {
+    const old = realNacos(context);
+    const { home } = await linkTo(old);
+    const web = { serviceName: "web", ip: "127.0.0.1", port: 1 };
+    const called = async () =>
+      (await old.instances("web")).map(({ enabled, healthy, weight }) => enabled && healthy && weight > 0);
+    await home.ask("POST", "ns/instance", web);
+    await expectSoon(called).toEqual([true]);
+    const metadata = JSON.stringify((await old.instances("web"))[0]!["metadata"]);
+    const path = (await old.isVersion3()) ? "v3/admin/ns/instance" : "ns/instance";
+    await old.ask("PUT", path, { ...web, metadata, weight: 2 });
+    await expectSoon(() => old.instances("web")).toMatchObject([{ weight: 2 }]);
+
+    await home.ask("POST", "ns/instance", { ...web, ...drain });
+    // The link may first have to take its marks out of the edit, and repeats a write after 10 s.
+    await pollFor(30_000, called).toEqual([false]);
+    await home.ask("POST", "ns/instance", web);
+    await expectSoon(called).toEqual([true]);
+  },
+);
+
+test("a drain that cannot reach a persistent copy is reported", async (context) => {
+  const old = realNacos(context);
+  const { home, notes } = await linkTo(old);
+  // Both registries probe it, so it has an open port.
+  const web = { serviceName: "web", ip: "127.0.0.1", port: new URL(home.url).port, ephemeral: false };
+  await home.ask("POST", "ns/instance", { ...web, enabled: false });
+  await expectSoon(() => old.instances("web")).toMatchObject([{ enabled: false }]);
+  await expectSoon(notes).toEqual([]);
+  await old.ask("PUT", (await old.isVersion3()) ? "v3/admin/ns/instance" : "ns/instance", {
+    ...web,
+    enabled: true,
+  });
+  await expectSoon(notes).toMatchObject([{ why: expect.stringContaining("keeps it online") }]);
+});
+
+test("a weight that is not a number counts as 1", async (context) => {
+  const old = realNacos(context);
+  await old.ask("POST", "ns/instance", { serviceName: "web", ip: "127.0.0.1", port: 1, weight: "NaN" });
+  const { home } = await linkTo(old);
+  await expectSoon(() => home.instances("web")).toMatchObject([{ weight: 1 }]);
+});
 
 test("a copy takes the kind of its service, and a beta release is reported", async (context) => {
   const old = realNacos(context);
