@@ -70,6 +70,11 @@ export function httpUrls({ isTls, hosts }: Address): readonly string[] {
   return hosts.map((host) => `${isTls ? "https" : "http"}://${hostAndPort(host)}`);
 }
 
+/** `HOST:PORT` for each host. */
+export function hostsOf(url: string): readonly string[] {
+  return parseAddress(url).hosts.map(hostAndPort);
+}
+
 /** Whether two URLs share a host and port. Any text may be in the first. A registry under two names goes unnoticed. */
 export function isSameRegistry(text: string, url: string): boolean {
   const own = parseAddress(url);

@@ -53,8 +53,12 @@ export async function checkEnds(
       return http.checkHost(inTime).finally(() => http.close());
     }),
   );
-  for (const result of await Promise.allSettled(checks))
-    if (result.status === "rejected" && result.reason instanceof LinkError) throw result.reason;
+  for (const result of await Promise.allSettled(checks)) {
+    if (result.status === "fulfilled" || !(result.reason instanceof LinkError)) continue;
+    if (parseAddress(url).kind !== "rollcall") throw result.reason;
+    // All regions may run the same list of links, and a region is only read.
+    context.logger.warn({ url }, "the other region is this cluster itself");
+  }
   signal.throwIfAborted();
 }
 

@@ -3,6 +3,7 @@
 import { fullJitter } from "../base/lib/backoff.ts";
 import { clock, sleep } from "../client/lib/clock.ts";
 import type { Logger } from "../base/observability/logger.ts";
+import type { Drains } from "./drains.ts";
 import { reasonOf } from "./link-error.ts";
 import { Listing } from "./listing.ts";
 import { Reconciler, type Plan, type Planner, type Rules } from "./reconciler.ts";
@@ -114,6 +115,8 @@ export interface FlowParts<Value> {
   readonly logger: Logger;
   /** Loads what the flow has stored. Both sides are listed anew before. */
   readonly prepare?: (signal: AbortSignal) => Promise<void>;
+  /** For rules with `drainedPlaces`. */
+  readonly drains?: Drains;
   readonly beforePlan?: (now: number) => void;
   readonly beforeWrite?: (plan: Plan<Value>, signal: AbortSignal) => Promise<void>;
   /** Instead of the target's own. */
@@ -154,6 +157,7 @@ export class Flow<Value> {
   /** What `run` would write now. */
   async preview(signal: AbortSignal): Promise<Plan<Value> | null> {
     await this.#parts.prepare?.(signal);
+    await this.#parts.drains?.update(true, signal);
     return this.#plan();
   }
 
@@ -198,13 +202,25 @@ export class Flow<Value> {
         const startedAt = clock.now();
         const plan = this.#plan();
         const planMs = clock.now() - startedAt;
+        const { drains } = this.#parts;
+        // After the plan, so that it finds every drain that has taken a key out of the target's list.
+        if (
+          drains &&
+          plan &&
+          (await drains.update(
+            plan.puts.some(({ present }) => !present),
+            signal,
+          ))
+        )
+          continue;
         const hasWritten = plan !== null && (await this.#write(plan, signal));
         if (plan !== null) [failures, this.failure] = [0, null];
         // Under constant change, planning takes a quarter of the time at most.
         await sleep(clock, Math.max(10, 3 * planMs), signal);
         const isIdle =
           plan?.pending === 0 && plan.kept.length + plan.skipped.length === 0 && !this.#parts.beforePlan;
-        if (!hasWritten) await this.#bell.wait(isIdle ? replanMs.idle : replanMs.waiting, signal);
+        if (!hasWritten)
+          await this.#bell.wait(isIdle && !drains?.places.size ? replanMs.idle : replanMs.waiting, signal);
       } catch (error) {
         signal.throwIfAborted();
         const reason = reasonOf(error);

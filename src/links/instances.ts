@@ -51,7 +51,14 @@ export function instanceRules(
     placeOf: remembered((instance) => `${instance.service.toLowerCase()} ${hostAndPort(instance)}`),
     serviceOf: ({ service }) => service,
     isUp: ({ status }) => status === "up",
+    isDraining: ({ status }) => status === "draining",
+    mayBeHidden: ({ value }, originals) => originals.has(unreadableServiceId(value.service)),
   };
+}
+
+/** The id of the entry that a side lists in place of instances that it cannot read. */
+export function unreadableServiceId(service: string): string {
+  return `all instances of ${service}`;
 }
 
 /** For registries in which a weight of 0 cannot be written. */

@@ -98,6 +98,8 @@ export function providerRules({ isProvider, isCopiedKey }: Selection, target: Li
       return isKeyNow && isCopiedKey(value) ? { id, value, digest: "without a lease" } : ofProvider(entry);
     },
     owns: ({ owner }) => owner === "this link",
+    mayBeHidden: ({ id }, originals) =>
+      id.split("/").some((_, i, parts) => originals.get(parts.slice(0, i + 1).join("/"))?.value.isUnreadable),
     serviceOf: ({ provider }) => provider?.service,
     placeOf: ({ provider }) => provider && `${provider.service} ${provider.address}`,
   };

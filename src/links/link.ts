@@ -34,6 +34,7 @@ import type { LinkSettings } from "./settings.ts";
 import { untilFirstEnds } from "./tasks.ts";
 import type { LinkContext } from "./context.ts";
 import { checkEnds } from "./ends.ts";
+import { KnownRegistry } from "./known-registry.ts";
 import { Wiring } from "./wiring.ts";
 
 /** A standby takes over within this time after the working process has died. */
@@ -84,9 +85,11 @@ export class LinkProcess {
         ttlMs: 10_000,
       });
       registration = own;
+      const known = new KnownRegistry(this.#context, this.#settings, wiring);
       await untilFirstEnds(signal, [
         ...wiring.sides.map((side) => (over: AbortSignal) => side.follow(over)),
-        (over) => this.#takeTurns(wiring, record, over),
+        (over) => this.#takeTurns(wiring, record, known, over),
+        (over) => known.remember(() => this.#leadership !== null, over),
         (over) => this.#report(wiring, own, over),
       ]);
     } catch (error) {
@@ -116,23 +119,20 @@ export class LinkProcess {
     };
   }
 
-  async #takeTurns(wiring: Wiring, record: LinkRecord, signal: AbortSignal): Promise<void> {
-    const { name, registry, logger } = this.#context;
+  async #takeTurns(
+    wiring: Wiring,
+    record: LinkRecord,
+    known: KnownRegistry,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { logger } = this.#context;
     const isHomeSilent = (): boolean =>
       wiring.sides.some(({ side, listing }) => side.isHome && listing.outage !== null);
     for (let hasWorked = false; ; hasWorked = true) {
-      logger.info({}, "standing by");
-      const elect = async (over: AbortSignal): Promise<void> => {
-        this.#leadership = await registry.elect(name, {
-          namespace: linksNamespace,
-          ttlMs: takeoverMs,
-          signal: over,
-        });
-      };
       // Without a majority here nobody is elected, and the copies in the other registry must not expire meanwhile.
       const renewals = hasWorked ? wiring.markedFlows(({ isHome }) => !isHome) : [];
       await untilFirstEnds(signal, [
-        elect,
+        (over) => this.#standBy(known, over),
         ...renewals.map((flow) => (over: AbortSignal) => flow.keepAlive(over, isHomeSilent)),
       ]);
       const leadership = this.#leadership!;
@@ -143,6 +143,22 @@ export class LinkProcess {
         if (signal.aborted || !leadership.signal.aborted) throw error;
       }
       this.#leadership = null;
+    }
+  }
+
+  /** Until this process is elected. */
+  async #standBy(known: KnownRegistry, signal: AbortSignal): Promise<void> {
+    const { name, registry, logger } = this.#context;
+    while (this.#leadership === null) {
+      await this.#patiently(signal, () => known.untilRecognized(signal));
+      logger.info({}, "standing by");
+      const leadership = await registry.elect(name, { namespace: linksNamespace, ttlMs: takeoverMs, signal });
+      try {
+        // The name may have gone to another registry meanwhile.
+        if (await this.#patiently(signal, () => known.mayWork(signal))) this.#leadership = leadership;
+      } finally {
+        if (this.#leadership === null) await leadership.close();
+      }
     }
   }
 

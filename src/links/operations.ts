@@ -13,6 +13,7 @@ import { readRecord, recordFor, type LinkRecord } from "./record.ts";
 import { isLinkName, type LinkSettings } from "./settings.ts";
 import type { LinkContext } from "./context.ts";
 import { checkEnds } from "./ends.ts";
+import { KnownRegistry } from "./known-registry.ts";
 import { Wiring } from "./wiring.ts";
 
 export interface Step {
@@ -34,6 +35,7 @@ export async function dryRun(
   const wiring = new Wiring(context, record);
   const steps: Step[] = [];
   await whenListed(wiring.sides, signal, async () => {
+    await new KnownRegistry(context, settings, wiring).check(signal);
     for (const one of wiring.flows(record.keysDirection)) {
       const [flow, plan] = [one.name, await one.preview(signal)];
       if (plan === null) throw new LinkError(`A side of "${flow}" failed while it was read.`);

@@ -21,6 +21,12 @@ export interface Rules<Value> {
   serviceOf?(value: Value): string | undefined;
   /** Whether consumers would call it. Default: yes. */
   isUp?(value: Value): boolean;
+  /** Whether somebody has taken it out of service on purpose. */
+  isDraining?(value: Value): boolean;
+  /** The places of draining originals that the target does not list. */
+  drainedPlaces?(): ReadonlySet<string | null>;
+  /** Whether the original of a copy may be in a part of the source that cannot be read. */
+  mayBeHidden?(copy: Entry<Value>, originals: ReadonlyMap<string, Entry<Value>>): boolean;
   /** What to do if the id is taken by an entry that the flow does not own. Default: leave it, as that entry wins. */
   onTaken?(copy: Copy<Value>, present: Entry<Value>): Copy<Value> | Unsupported | null;
 }
@@ -104,7 +110,8 @@ export class Reconciler<Value> {
       current.map(({ value }) => rules.placeOf(value)).filter((place) => place !== null),
     );
     const isReplaced = (value: Value): boolean => beaten(value) || places.has(rules.placeOf(value) ?? "");
-    const kept = this.#kept(orphans, isReplaced, now);
+    const hidden = orphans.filter((copy) => rules.mayBeHidden?.(copy, originals) && !isReplaced(copy.value));
+    const kept = new Set([...hidden, ...this.#kept(orphans, isReplaced, now)]);
     const removals = orphans.filter((copy) => !kept.has(copy) && isDue(copy, null));
     const incomplete = [...wanted.values()].flatMap((copy) => {
       const why = copy.omitted ?? entries.get(copy.id)?.warning;
@@ -147,15 +154,17 @@ export class Reconciler<Value> {
   ) {
     const rules = this.#rules;
     const isUp = (value: Value): boolean => rules.isUp?.(value) ?? true;
+    const wins = (value: Value): boolean => isUp(value) || rules.isDraining?.(value) === true;
+    const isDrained = (value: Value): boolean => rules.drainedPlaces?.().has(rules.placeOf(value)) === true;
     const byPlace = new Map<string | null, Entry<Value>>();
     for (const entry of entries.values()) {
       const place = entry.owner === "original" ? rules.placeOf(entry.value) : null;
-      if (place !== null && (!byPlace.has(place) || isUp(entry.value))) byPlace.set(place, entry);
+      if (place !== null && (!byPlace.has(place) || wins(entry.value))) byPlace.set(place, entry);
     }
     // A provider that has moved may leave a failing registration behind, which must not hide the provider.
     const rivalOf = (value: Value): Entry<Value> | undefined => {
       const rival = byPlace.size === 0 ? undefined : byPlace.get(rules.placeOf(value));
-      return rival !== undefined && (isUp(rival.value) || !isUp(value)) ? rival : undefined;
+      return rival !== undefined && (wins(rival.value) || !isUp(value)) ? rival : undefined;
     };
 
     const wanted = new Map<string, Copy<Value>>();
@@ -167,6 +176,7 @@ export class Reconciler<Value> {
         skipped.push(this.#note(original, copy.unsupported));
         continue;
       }
+      if (isDrained(copy.value)) continue;
       // Another link's copy may stand for that very registration, and must not hide its failure.
       const rival =
         original.owner === "another link" ? byPlace.get(rules.placeOf(copy.value)) : rivalOf(copy.value);
@@ -174,7 +184,7 @@ export class Reconciler<Value> {
       if (rival !== undefined) rivals.push(rival.id);
       else if (twin === undefined || (!isUp(twin.value) && isUp(copy.value))) wanted.set(copy.id, copy);
     }
-    return { wanted, rivals, beaten: (value: Value) => rivalOf(value) !== undefined };
+    return { wanted, rivals, beaten: (value: Value) => rivalOf(value) !== undefined || isDrained(value) };
   }
 
   /** The orphans to keep for now. An orphan goes at once if its original was seen to go, or its provider is listed anew. */

@@ -10,7 +10,7 @@ import type { Registry } from "../client/registry.ts";
 import type { DeclarationChange } from "../client/types.ts";
 import { digestsIn, recordId, type KeysDirection, type Question } from "../api/diagnosis/links.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
-import { parseAddress } from "./address.ts";
+import { hostsOf, parseAddress } from "./address.ts";
 import { LinkError } from "./link-error.ts";
 import { defaultSettings, isUnder, providerPrefixes, type LinkSettings } from "./settings.ts";
 
@@ -28,6 +28,8 @@ export interface StoredRecord extends LinkRecord {
   readonly revision: number;
   /** Whether the last reversal skipped the comparison. */
   readonly wasForced: boolean;
+  /** `HOST:PORT` of the other registry. Empty until a process has read it. See `known-registry.ts`. */
+  readonly hosts: readonly string[];
   /** A text that changes whenever the question is asked. Empty if it never was. See `questions.ts`. */
   readonly questions: Readonly<Record<Question, string>>;
   /** The digests of the notes that an operator has acknowledged. */
@@ -85,8 +87,11 @@ export async function readRecord(
   try {
     const place = { namespace: linksNamespace, service: name, id: recordId };
     const { metadata, revision } = await registry.instance(place, { consistency: "linearizable", signal });
+    const settings = { ...defaultSettings, ...(JSON.parse(metadata["settings"] ?? "") as LinkSettings) };
     return {
-      settings: { ...defaultSettings, ...(JSON.parse(metadata["settings"] ?? "") as LinkSettings) },
+      settings,
+      // Releases up to 1.3 stored only the URL.
+      hosts: metadata["hosts"]?.split(",").filter(Boolean) ?? hostsOf(settings.url),
       mark: metadata["mark"] ?? "",
       keysDirection: metadata["keysDirection"] === "out" ? "out" : "in",
       hasExported: metadata["hasExported"] === "true",
@@ -105,7 +110,7 @@ export async function readRecord(
 export async function recordFor(
   registry: Registry,
   name: string,
-  { isNamespaceFromUrl, ...given }: LinkSettings,
+  { isNamespaceFromUrl, movedFrom: _, ...given }: LinkSettings,
   signal: AbortSignal,
 ): Promise<LinkRecord> {
   const stored = await readRecord(registry, name, signal);
@@ -152,7 +157,7 @@ export async function createRecord(
     region: settings.region ?? name,
     namespace: settings.namespace,
   };
-  const metadata = { ...settingsFields(record), mark, keysDirection, ...region };
+  const metadata = { ...settingsFields(record), mark, keysDirection, hosts: "", ...region };
   await createPermanently(registry, { service: name, id: recordId }, { metadata }, signal);
 }
 
@@ -173,6 +178,15 @@ export function storeKeysDirection(
   wasForced = false,
 ): Promise<void> {
   return patch(registry, name, { keysDirection, wasForced: String(wasForced) }, signal);
+}
+
+export function storeHosts(
+  registry: Registry,
+  name: string,
+  hosts: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  return patch(registry, name, { hosts: hosts.join(",") }, signal);
 }
 
 function settingsFields({ settings, hasExported }: LinkRecord): Record<string, string> {

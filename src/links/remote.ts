@@ -63,6 +63,7 @@ const probePaths: Partial<Record<Kind, string>> = {
   etcd: "/version",
   eureka: "/eureka/apps/ROLLCALL",
   nacos: "/nacos/v1/console/health/liveness",
+  rollcall: "/livez",
 };
 
 export class RemoteHttp {

@@ -15,6 +15,7 @@ import type { LinkSettings } from "./settings.ts";
 import { ConsulApi } from "./sides/consul-api.ts";
 import { consulNodeOf } from "./sides/consul.ts";
 import { NacosApi } from "./sides/nacos-api.ts";
+import { regionClient } from "./sides/rollcall.ts";
 import type { LinkContext } from "./context.ts";
 import { otherRegistryOf } from "./ends.ts";
 import type { Source } from "./side.ts";
@@ -32,6 +33,7 @@ export async function missingRights(
       test: () => missingHere(context, needsHere(context.name, record.settings), signal),
     },
     { name: "Consul", test: () => missingAtConsul(context, record.settings, consulRules(record), signal) },
+    { name: "the other region", test: () => missingInRegion(context, record.settings, signal) },
     { name: "Nacos", test: () => missingAtNacos(context, record.settings, signal) },
     ...sides
       .filter((side) => side.isHome !== true)
@@ -62,7 +64,40 @@ function selectedServices({ services }: LinkSettings): readonly { prefix: string
 
 async function missingHere({ registry }: LinkContext, needs: readonly Grant[], signal: AbortSignal) {
   const { body } = await registry.call<Json<"caller">>({ method: "GET", path: "/v1/whoami", signal });
-  const grants = parseGrants(body.grants);
+  return missingGrants(body.grants, needs, "this cluster");
+}
+
+/** The token may choose which services a region shows. But a failover to a hidden service would find nothing. */
+async function missingInRegion(
+  { name, credentials }: LinkContext,
+  settings: LinkSettings,
+  signal: AbortSignal,
+) {
+  const address = parseAddress(settings.url);
+  const namespace = address.path || settings.namespace;
+  const needs = Object.keys(settings.failover).map((prefix): Grant => ({
+    right: "read",
+    on: "services",
+    namespace,
+    prefix,
+    isExact: true,
+  }));
+  if (needs.length === 0) return [];
+  const registry = regionClient(name, { ...credentials, address });
+  try {
+    const { body } = await registry.call<Json<"caller">>({ method: "GET", path: "/v1/whoami", signal });
+    return missingGrants(body.grants, needs, "the other region");
+  } finally {
+    await registry.close();
+  }
+}
+
+function missingGrants(
+  given: Json<"caller">["grants"],
+  needs: readonly Grant[],
+  place: string,
+): readonly string[] {
+  const grants = parseGrants(given);
   // Members of the first releases name no grants.
   if (grants === null) return [];
   const isGranted = (need: Grant): boolean =>
@@ -75,7 +110,7 @@ async function missingHere({ registry }: LinkContext, needs: readonly Grant[], s
     );
   return needs
     .filter((need) => !isGranted(need))
-    .map((need) => `The link's token for this cluster lacks the grant: --${need.right} ${selectorOf(need)}`);
+    .map((need) => `The link's token for ${place} lacks the grant: --${need.right} ${selectorOf(need)}`);
 }
 
 /** Refused writes of instances show at once, and only for the services that exist. So they are not among these. */

@@ -7,6 +7,8 @@ import { LinkError } from "./link-error.ts";
 
 export interface LinkSettings {
   readonly url: string;
+  /** The URL that the link's registry had before. It is not stored. */
+  readonly movedFrom?: string | undefined;
   /** The namespace of the instances in this cluster. */
   readonly namespace: string;
   /** Nobody has chosen `namespace`, so a link that exists keeps its own. */
@@ -116,6 +118,10 @@ export function checkSettings(name: string, settings: LinkSettings): void {
   need(
     gateway === null || parseAddress(gateway).kind === kind,
     `--gateway must begin with ${kind}, as the link's URL does.`,
+  );
+  need(
+    parseAddress(settings.movedFrom ?? settings.url).kind === kind,
+    `--moved-from must begin with ${kind}, as the link's URL does.`,
   );
   need(
     gateway !== settings.url,

@@ -1,12 +1,12 @@
 /** Which sides and flows a link has, for each kind of registry. */
 
 import { clock } from "../client/lib/clock.ts";
-import { Registry } from "../client/registry.ts";
 import type { KeysDirection } from "../api/diagnosis/links.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";
-import { httpUrls, isSameRegistry, type Kind } from "./address.ts";
+import { isSameRegistry, type Kind } from "./address.ts";
 import type { LinkContext } from "./context.ts";
 import { deleteKeys } from "./delete-keys.ts";
+import { Drains } from "./drains.ts";
 import { gatewayOf, otherRegistryOf } from "./ends.ts";
 import { Failover } from "./failover.ts";
 import { Flow, Followed, writesMax, type FlowParts } from "./flow.ts";
@@ -26,7 +26,7 @@ import { KubernetesExport } from "./sides/kubernetes-export.ts";
 import { KubernetesImport } from "./sides/kubernetes-import.ts";
 import { NacosConfigurationsSide } from "./sides/nacos-configurations.ts";
 import { NacosSide } from "./sides/nacos.ts";
-import { RollcallSide } from "./sides/rollcall.ts";
+import { regionClient, RollcallSide } from "./sides/rollcall.ts";
 import { ZooKeeperSide } from "./sides/zookeeper.ts";
 
 function hasDubboKeys(kind: Kind): boolean {
@@ -180,7 +180,10 @@ export class Wiring {
       if (kind === "etcd" || kind === "zookeeper") {
         const isProvider = ({ name, provider }: Key): boolean =>
           isOn && isUnder(kind, prefixes, name) && (provider === null || this.#isSelected(provider.service));
-        add({ name: `providers ${way}`, rules: providerRules({ isProvider, isCopiedKey }, target.listing) });
+        const rules = providerRules({ isProvider, isCopiedKey }, target.listing);
+        const drains = new Drains(registry);
+        const unlessDrained = { rules: { ...rules, drainedPlaces: () => drains.places }, drains };
+        add({ name: `providers ${way}`, ...(way === "in" && isOn ? unlessDrained : { rules }) });
       }
       if (hasDubboKeys(kind) && isOn) add({ name: `Dubbo mappings ${way}`, rules: sharedRules(agreed) });
       if (settings.keys.length === 0) continue;
@@ -231,15 +234,8 @@ export class Wiring {
     const { name, logger } = this.#context;
     const { namespace, failover, rank } = this.#record.settings;
     const regionName = this.#record.settings.region ?? name;
-    const { address, tls, secret } = this.#remote;
-    const registry = new Registry({
-      servers: httpUrls(address),
-      // Never this cluster's token, which the client would take from the environment.
-      token: async () => (await secret()) ?? undefined,
-      tls,
-      clientName: `link ${name}`,
-      deregisterOnExit: false,
-    });
+    const { address } = this.#remote;
+    const registry = regionClient(name, this.#remote);
     const followed = address.path || namespace;
     const side = new RollcallSide({ name, registry, namespace: followed, link: null });
     const region = this.#follow<LinkedInstance, typeof side>(side);

@@ -43,6 +43,7 @@ export function define(link: Command): void {
       "also copies the persistent keys or configurations with this prefix; repeatable",
       collect,
     )
+    .option("--moved-from <url>", "the URL that the link's registry had before it moved to other hosts")
     .option("--selector <labels>", "Kubernetes: the Services to import", defaultSettings.selector)
     .option("--export <service[=name]>", "Kubernetes: makes this service a Service; repeatable", collect)
     .option("--region <name>", "region: its name, if that is not the name of the link")

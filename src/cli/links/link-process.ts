@@ -39,6 +39,7 @@ export interface RunOptions extends CredentialOptions, Pick<LinkSettings, "direc
   readonly service?: readonly string[];
   readonly exclude?: readonly string[];
   readonly gateway?: string;
+  readonly movedFrom?: string;
   readonly prefix?: readonly string[];
   readonly keys?: readonly string[];
   readonly export?: readonly string[];
@@ -89,6 +90,7 @@ function settingsOf(url: string, namespace: string, options: RunOptions): LinkSe
   });
   return {
     url,
+    movedFrom: options.movedFrom,
     namespace,
     direction,
     services: options.service ?? [],

@@ -11,8 +11,8 @@ import { hash } from "node:crypto";
 import { z } from "zod";
 import { clock, sleep } from "../../client/lib/clock.ts";
 import { joinNames, splitNames } from "../../base/lib/names.ts";
-import type { InstanceEntry, LinkedInstance } from "../instances.ts";
-import { bodyOf, isSuccess } from "../remote.ts";
+import { unreadableServiceId, type InstanceEntry, type LinkedInstance } from "../instances.ts";
+import { bodyOf, isSuccess, TooLarge, unexpected } from "../remote.ts";
 import type { Listener } from "../side.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
 import { Bell, untilFirstEnds } from "../tasks.ts";
@@ -70,6 +70,8 @@ interface Service {
   /** A digest of Consul's response. */
   readonly digest: string;
   readonly entries: readonly InstanceEntry[];
+  /** Why it could not be read. */
+  readonly fault?: string;
 }
 
 const noService: Service = { digest: "", entries: [] };
@@ -107,7 +109,7 @@ export class ConsulCatalog {
     ]);
   }
 
-  /** Resolves if the list is not served, or has no service. The other queries then find out what is wrong. */
+  /** Resolves if the list is not served, is too large, or has no service. The other queries then take over. */
   async #followNodes(signal: AbortSignal): Promise<void> {
     const unusable = new Error("Consul no longer lists its nodes with their services");
     try {
@@ -121,7 +123,7 @@ export class ConsulCatalog {
         this.#endRound();
       });
     } catch (error) {
-      if (error !== unusable || this.#isListed) throw error;
+      if ((error !== unusable && !(error instanceof TooLarge)) || this.#isListed) throw error;
     }
   }
 
@@ -209,6 +211,8 @@ export class ConsulCatalog {
   /** After all services were read. */
   #endRound(): void {
     for (const [name, known] of this.#known) if (known === noService) this.#known.delete(name);
+    const faults = [...this.#known.values()].map(({ fault }) => fault);
+    if (faults.length > 0 && !faults.includes(undefined)) throw new Error(faults[0]);
     if (!this.#isListed) this.#list();
     this.#isListed = true;
   }
@@ -225,7 +229,14 @@ export class ConsulCatalog {
     const request = { path, signal };
     // The service may come or go between the two responses, but hardly twice.
     for (let attempt = 1; attempt <= 2; attempt += 1) {
-      const response = await http.ask(request);
+      const response = await http.ask(request).catch((error: unknown) => {
+        if (error instanceof TooLarge) return null;
+        throw error;
+      });
+      if (response === null)
+        return unreadable(name, `Consul's response for the service ${name} is too large`);
+      if ([400, 403, 414].includes(response.status))
+        return unreadable(name, unexpected(request, response).message);
       const [known, digest] = [this.#known.get(name), hash("sha256", response.body)];
       // Every change of the catalog has all services read again, and nearly all are as before.
       if (known?.digest === digest) return known;
@@ -234,10 +245,25 @@ export class ConsulCatalog {
       const listed = await http.read({ path: this.#api.path("catalog/services"), signal }, catalog);
       if (!namesIn(listed.body).includes(name)) return noService;
     }
-    throw new Error(
+    return unreadable(
+      name,
       `Consul lists the service ${name} without instances. The token may lack the right to read nodes`,
     );
   }
+}
+
+/** One entry stands for all its instances. It is reported, and their copies stay. */
+function unreadable(name: string, fault: string): Service {
+  const place = { service: name, id: "", host: "", port: 0, weight: 1, tags: [], metadata: {} };
+  const value = { ...place, status: "down", unsupported: fault } as const;
+  const entry = {
+    id: unreadableServiceId(name),
+    value,
+    owner: "original",
+    digest: "",
+    version: fault,
+  } as const;
+  return { digest: "", entries: [entry], fault };
 }
 
 /** The instances of each service, as the health API has them. Without the nodes of peers. */

@@ -6,8 +6,9 @@ import { z } from "zod";
 import { clock, sleep } from "../../client/lib/clock.ts";
 import type { MemberResponse } from "../../client/cluster/transport.ts";
 import { firstLeaseOf, isLeaseOfLink, isLinkLease, leasesOfLink } from "../../base/lib/link-marks.ts";
-import { copyOfKey, keyEntry, type Key, type KeyEntry, type KeySide } from "../keys.ts";
-import { bodyOf, refusalOf, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
+import { copyOfKey, keyEntry, unreadableKey, type Key, type KeyEntry, type KeySide } from "../keys.ts";
+import { reasonOf } from "../link-error.ts";
+import { bodyOf, refusalOf, RemoteHttp, TooLarge, unexpected, type Remote, type Request } from "../remote.ts";
 import { copyTtlMs, type Listener, type Owner, type Put, type Refusal } from "../side.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
 import { untilFirstEnds } from "../tasks.ts";
@@ -39,7 +40,10 @@ const watchLine = z.object({
   error: z.object({ message: z.string().default("") }).optional(),
 });
 
-const pageSize = 5_000;
+/** etcd limits a page only by its keys, and the gateway of early 3.4 releases passes on at most 4 MiB. */
+const pages = { firstKeys: 200, keysMax: 5_000, chars: 3 * 1024 * 1024 };
+/** The words of gRPC, and of our own limit for a line of a watch. */
+const oversized = /message larger than max|a line is longer than/;
 /** A read shows this often that the cluster is there. */
 const probeMs = 2_000;
 /** A watch that a firewall has dropped looks like an idle one. So each watch is replaced after this time. */
@@ -128,7 +132,7 @@ export class EtcdSide implements KeySide {
 
   /** Whether etcd still has this revision, and the same keys at it. One that was set up anew reuses revisions. */
   async #isIntact({ prefix, revision, entries }: Prefix, signal: AbortSignal): Promise<boolean> {
-    const body = { ...rangeOf(prefix), revision: String(revision), limit: 1 };
+    const body = { ...rangeOf(prefix), revision: String(revision), limit: 1, keys_only: true };
     const [request, response] = await this.#ask("kv/range", body, signal);
     if (/has been compacted|future revision/.test(response.body)) return false;
     const { count, kvs } = bodyOf(request, response, range);
@@ -140,13 +144,27 @@ export class EtcdSide implements KeySide {
   async #list(prefix: string, signal: AbortSignal): Promise<Prefix> {
     const entries = new Map<string, KeyEntry>();
     let revision = "0";
-    for (let keys = rangeOf(prefix); ;) {
-      const page = bodyOf(
-        ...(await this.#ask("kv/range", { ...keys, revision, limit: pageSize }, signal)),
-        range,
-      );
+    for (let keys = rangeOf(prefix), limit = pages.firstKeys; ;) {
+      const whole = await this.#page({ ...keys, revision, limit }, signal);
+      if (whole === null && limit > 1) {
+        limit = Math.ceil(limit / 8);
+        continue;
+      }
+      const page =
+        whole ??
+        bodyOf(
+          ...(await this.#ask("kv/range", { ...keys, revision, limit, keys_only: true }, signal)),
+          range,
+        );
       if (revision === "0") revision = page.header.revision;
-      for (const entry of page.kvs.map((one) => this.#entryOf(one))) entries.set(entry.id, entry);
+      for (const one of page.kvs) {
+        const entry = whole
+          ? this.#entryOf(one)
+          : unreadableKey(nameOf(one.key), "it is too large for etcd's JSON gateway");
+        entries.set(entry.id, entry);
+      }
+      const chars = page.kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 1);
+      limit = Math.min(pages.keysMax, 4 * limit, Math.ceil((limit * pages.chars) / chars));
       const last = page.kvs.at(-1);
       if (!page.more || last === undefined) break;
       keys = {
@@ -160,6 +178,16 @@ export class EtcdSide implements KeySide {
     const drained = found.filter((entry) => entry !== null);
     for (const entry of drained) entries.set(entry.id, entry);
     return { prefix, revision: BigInt(revision), entries, drained: new Set(drained.map(({ id }) => id)) };
+  }
+
+  /** Null if it is too large. */
+  async #page(body: object, signal: AbortSignal): Promise<z.output<typeof range> | null> {
+    try {
+      return bodyOf(...(await this.#ask("kv/range", body, signal)), range);
+    } catch (error) {
+      if (error instanceof TooLarge || oversized.test(reasonOf(error))) return null;
+      throw error;
+    }
   }
 
   /** The names of the keys under this link's leases. */
@@ -203,7 +231,10 @@ export class EtcdSide implements KeySide {
       await untilFirstEnds(signal, [
         (over) => sleep(clock, watchMs, over),
         async (over) => {
-          await this.#watch(followed, listener, over);
+          await this.#watch(followed, listener, over).catch((error: unknown) => {
+            // The next watch would fail at the same events. Only a new list gets past them, as after a compaction.
+            if (!oversized.test(reasonOf(error))) throw error;
+          });
           isCompacted = true;
         },
       ]);
@@ -344,7 +375,9 @@ export class EtcdSide implements KeySide {
         ? { target: "LEASE", lease: this.#leaseOf(known.value) }
         : { target: "MOD", mod_revision: known?.version ?? "0" };
     const compare = [{ key, result: "EQUAL", ...condition }];
-    return refusalOf(...(await this.#ask("kv/txn", { compare, success: [operation] }, signal)));
+    const [request, response] = await this.#ask("kv/txn", { compare, success: [operation] }, signal);
+    // Its status is 429, as for an etcd that is busy.
+    return oversized.test(response.body) ? "it is too large for etcd" : refusalOf(request, response);
   }
 
   async #ask(method: string, body: object, signal: AbortSignal): Promise<[Request, MemberResponse]> {

@@ -16,7 +16,7 @@ import {
   type Metadata,
 } from "../instances.ts";
 import { reasonOf } from "../link-error.ts";
-import { bodyOf, isSuccess, refusalOf, RemoteHttp, unexpected, type Remote } from "../remote.ts";
+import { bodyOf, isSuccess, refusalOf, RemoteHttp, type Remote } from "../remote.ts";
 import {
   copyTtlMs,
   digestOf,
@@ -34,7 +34,7 @@ const listOf = <Item extends z.ZodType>(item: Item) =>
 const texts = z.record(z.string(), z.coerce.string()).nullish();
 
 /** The gateway's translation reads the other fields. */
-const instance = z.looseObject({
+const wellFormed = z.looseObject({
   instanceId: z.string().nullish(),
   app: z.string(),
   hostName: z.string(),
@@ -43,6 +43,20 @@ const instance = z.looseObject({
   dataCenterInfo: z.looseObject({ name: z.string(), metadata: texts }).nullish(),
   metadata: texts,
 });
+/** One odd registration must not void the list. */
+const instance = wellFormed.or(
+  z
+    .object({
+      app: z.string().catch(""),
+      instanceId: z.coerce.string().nullish(),
+      hostName: z.string().catch(""),
+      status: z.string().catch("UNKNOWN"),
+      actionType: z.string().nullish(),
+    })
+    .transform((known): Instance => ({ ...known, isMalformed: true })),
+);
+const oneInstance = z.object({ instance });
+const lease = z.object({ renewalIntervalInSecs: z.number().positive() });
 const applications = z.object({
   applications: z.object({
     apps__hashcode: z.string().nullish(),
@@ -50,13 +64,21 @@ const applications = z.object({
   }),
 });
 
-type Instance = z.output<typeof instance>;
+type Instance = z.output<typeof wellFormed>;
 
 /** Eureka's cached list by the ids of its entries. */
-type List = Map<string, { readonly entry: InstanceEntry; readonly status: string }>;
+type List = Map<
+  string,
+  { readonly entry: InstanceEntry; readonly status: string; readonly renewalMs: number | undefined }
+>;
 
 /** Eureka keeps changes for three minutes, and caches them for 30 s. */
 const changesKeptMs = 120_000;
+/**
+ * Eureka expects a renewal of every instance each 30 s, whatever its lease. Below 85 % of these it evicts nobody. A server
+ * that expects more does not say so, but its providers then declare a shorter interval.
+ */
+const renewalMs = { usual: 30_000, min: 1_000 };
 const markerService = "rollcall-link-removal";
 /** How long `allCopies` waits for Eureka's cache. */
 const cachedMsMax = 120_000;
@@ -67,6 +89,8 @@ const confirmedMax = 500;
 export class EurekaSide implements Target<LinkedInstance> {
   readonly name = "eureka";
   readonly durability = "volatile";
+  keepAliveMs = renewalMs.usual;
+  #renewalMs = renewalMs.usual;
   readonly #http: RemoteHttp;
   readonly #root: string;
   readonly #mark: string;
@@ -99,6 +123,8 @@ export class EurekaSide implements Target<LinkedInstance> {
       const startedAt = clock.now();
       await this.#update(list, startedAt - polledAt < changesKeptMs, signal);
       polledAt = startedAt;
+      this.#renewalMs = usualRenewalMs(list) ?? this.#renewalMs;
+      this.keepAliveMs = Math.min(this.keepAliveMs, this.#renewalMs);
       const listed = new Map(list.entries().map(([id, { entry }]) => [id, entry]));
       const known = (this.#known ??= new Map(listed));
       const ids = new Set([...known.keys(), ...listed.keys()]);
@@ -111,9 +137,10 @@ export class EurekaSide implements Target<LinkedInstance> {
         ...new Set([...missing, ...this.#written, ...others.slice(start, start + confirmedMax)]),
       ];
       this.#written.clear();
-      const found = await inParallel(unsure, async (id) =>
-        isAddressable(id) ? this.#read(id, signal) : listed.get(id),
-      );
+      const found = await inParallel(unsure, async (id) => {
+        const entry = isAddressable(id) ? await this.#read(id, signal) : "unreadable";
+        return typeof entry === "string" ? listed.get(id) : entry;
+      });
       for (const [i, id] of unsure.entries()) {
         if (found[i]) known.set(id, found[i]);
         else known.delete(id);
@@ -175,15 +202,18 @@ export class EurekaSide implements Target<LinkedInstance> {
   }
 
   #add(list: List, one: Instance): void {
-    list.set(entryIdOf(one), { entry: this.#entryOf(one), status: one.status });
+    const entry = this.#entryOf(one);
+    const seconds =
+      entry.owner === "original" ? lease.safeParse(one["leaseInfo"]).data?.renewalIntervalInSecs : undefined;
+    list.set(entry.id, { entry, status: one.status, renewalMs: seconds && seconds * 1_000 });
   }
 
-  async #read(id: string, signal: AbortSignal): Promise<InstanceEntry | null> {
+  /** A string says why Eureka refuses to show this one instance. */
+  async #read(id: string, signal: AbortSignal): Promise<InstanceEntry | string | null> {
     const request = { path: this.#pathOf(id), signal };
     const response = await this.#http.ask(request);
-    return response.status === 404
-      ? null
-      : this.#entryOf(bodyOf(request, response, z.object({ instance })).instance);
+    if (response.status === 404) return null;
+    return refusalOf(request, response) ?? this.#entryOf(bodyOf(request, response, oneInstance).instance);
   }
 
   #entryOf(given: Instance): InstanceEntry {
@@ -228,12 +258,15 @@ export class EurekaSide implements Target<LinkedInstance> {
   }
 
   async keepAlive(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<void> {
-    await inParallel(copies, async ({ id }) => {
-      const request = { method: "PUT", path: this.#pathOf(id), signal } as const;
-      const response = await this.#http.ask(request);
-      if (response.status === 404) this.#written.add(id);
-      else if (response.status !== 200) throw unexpected(request, response);
+    const startedAt = clock.now();
+    const refusals = await inParallel(copies, async ({ id }) => {
+      const refusal = await this.#http.write({ method: "PUT", path: this.#pathOf(id), signal });
+      // It may have expired.
+      if (refusal !== null) this.#written.add(id);
+      return refusal;
     });
+    this.keepAliveMs = Math.max(renewalMs.min, this.#renewalMs - (clock.now() - startedAt));
+    if (!refusals.includes(null)) throw new Error(`every renewal was ${refusals[0]}`);
   }
 
   close(): void {
@@ -243,6 +276,7 @@ export class EurekaSide implements Target<LinkedInstance> {
   /** Eureka has no conditional writes, so this looks just before it writes. */
   async #unlessTaken(id: string, signal: AbortSignal, write: () => Promise<Refusal>): Promise<Refusal> {
     const present = await this.#read(id, signal);
+    if (typeof present === "string") return present;
     const refusal = present === null || present.owner === "this link" ? await write() : null;
     this.#written.add(id);
     return refusal;
@@ -252,6 +286,13 @@ export class EurekaSide implements Target<LinkedInstance> {
     const [service = "", id = ""] = splitNames(entryId);
     return `${this.#root}/${encodeURIComponent(service.toUpperCase())}/${encodeURIComponent(id)}`;
   }
+}
+
+/** The median of the providers' intervals. Undefined without providers. */
+function usualRenewalMs(list: List): number | undefined {
+  const all = [...list.values()].flatMap((one) => one.renewalMs ?? []).sort((left, right) => left - right);
+  const median = all[Math.floor(all.length / 2)];
+  return median && Math.max(renewalMs.min, Math.min(median, renewalMs.usual));
 }
 
 function instancesIn(list: z.output<typeof applications>): readonly Instance[] {
@@ -266,6 +307,7 @@ function entryIdOf(given: Instance): string {
 function translated(given: Instance): LinkedInstance {
   const service = given.app.toLowerCase();
   try {
+    if (given["isMalformed"] === true) throw new Error("a field is missing, or has the wrong type");
     return fromEureka(given, service);
   } catch (error) {
     const place = { service, id: idInEureka(given), host: given.hostName, port: 0 };

@@ -6,14 +6,16 @@ import { clock, sleep } from "../../client/lib/clock.ts";
 import { behindMsMax } from "../../client/cluster/cluster-client.ts";
 import { RegistryError } from "../../client/errors.ts";
 import { namedNamespace, servicesPath } from "../../client/cluster/paths.ts";
-import type { Registry } from "../../client/registry.ts";
+import { Registry } from "../../client/registry.ts";
 import type { Instance } from "../../client/types.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { copyMarkOf } from "../../protocols/consul/translation/copies.ts";
 import { persistenceOf, providerFacts } from "../../protocols/nacos/naming/instances.ts";
+import { httpUrls } from "../address.ts";
 import { ownerOf, sorted, type InstanceEntry, type LinkedInstance } from "../instances.ts";
 import { reasonOf } from "../link-error.ts";
+import type { Remote } from "../remote.ts";
 import {
   copyTtlMs,
   digestOf,
@@ -38,6 +40,17 @@ const silenceMs = 5_000;
 const batchCharsMax = 500_000;
 const renewalsMax = 1_000;
 const timeouts = { timeoutMs: 15_000, attemptTimeoutMs: 10_000 };
+
+export function regionClient(link: string, { address, tls, secret }: Remote): Registry {
+  return new Registry({
+    servers: httpUrls(address),
+    // Never this cluster's token, which the client would take from the environment.
+    token: async () => (await secret()) ?? undefined,
+    tls,
+    clientName: `link ${link}`,
+    deregisterOnExit: false,
+  });
+}
 
 export class RollcallSide implements Target<LinkedInstance> {
   readonly name: string;

@@ -7,6 +7,7 @@ import {
   isPersistent,
   isShared,
   keyEntry,
+  unreadableKey,
   type Key,
   type KeyEntry,
   type KeySide,
@@ -14,6 +15,7 @@ import {
 import type { Remote } from "../remote.ts";
 import type { Listener, Owner, Put, Refusal } from "../side.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
+import { clock } from "../../client/lib/clock.ts";
 import { Bell } from "../tasks.ts";
 import { errors, operations, ZooKeeperSession, type Connection } from "./zookeeper-session.ts";
 
@@ -30,7 +32,8 @@ export interface ZooKeeperSettings {
 
 interface Node {
   readonly data: Buffer | null;
-  readonly stat: Stat;
+  /** Null if the link may not read the node. */
+  readonly stat: Stat | null;
   readonly isProtected: boolean;
   readonly children: readonly string[];
   readonly warning: string | undefined;
@@ -39,6 +42,7 @@ interface Node {
 interface Stat {
   readonly modifiedZxid: bigint;
   readonly version: number;
+  readonly aclVersion: number;
   /** 0 for a persistent node. */
   readonly session: bigint;
   /** The number of its next sequential child. */
@@ -52,6 +56,11 @@ const withoutData = "null";
 
 /** Each skipped number costs ZooKeeper two writes. A name that is further ahead may well end in a time or an id. */
 const skippedNumbers = { max: 100_000, perTransaction: 200 };
+
+/** No watch reports a new ACL. So the nodes that have one are read again, this many at a time. */
+const aclChecks = { everyMs: 3_000, nodes: 50 };
+/** A server ends the connection at a request of 1 MiB, unless `jute.maxbuffer` was raised. The rest is for the headers. */
+const nodeBytesMax = 1024 * 1024 - 64;
 
 export class ZooKeeperSide implements KeySide {
   readonly name: string;
@@ -84,6 +93,9 @@ export class ZooKeeperSide implements KeySide {
       .finally(() => signal.removeEventListener("abort", stop));
     const children = new Map<string, readonly string[]>();
     const changed = new Set(this.#settings.prefixes);
+    /** The node that was read longest ago comes first. */
+    const withAcl = new Set<string>();
+    let aclsDueAt = clock.now() + aclChecks.everyMs;
     const bell = new Bell();
     let end: Error | null = null;
     void connection.ended.then((reason) => {
@@ -108,7 +120,14 @@ export class ZooKeeperSide implements KeySide {
       for (const { id, owner } of entries) this.#noteCopy(id, owner === "this link");
       if (isListed) listener.changed(entries, gone);
       else listener.listed(entries);
-      while (changed.size === 0 && end === null) await bell.wait(Number.POSITIVE_INFINITY, signal);
+      for (const path of [...paths, ...gone]) withAcl.delete(path);
+      for (const [path, { isProtected }] of found) if (isProtected) withAcl.add(path);
+      do {
+        if (changed.size === 0 && end === null) await bell.wait(aclChecks.everyMs, signal);
+        if (clock.now() < aclsDueAt) continue;
+        aclsDueAt = clock.now() + aclChecks.everyMs;
+        for (const path of withAcl.values().take(aclChecks.nodes)) changed.add(path);
+      } while (changed.size === 0 && end === null);
       if (end !== null) throw end as Error;
     }
   }
@@ -191,6 +210,8 @@ export class ZooKeeperSide implements KeySide {
   }
 
   async #read(connection: Connection, path: string, isRoot: boolean): Promise<Node | null> {
+    /** What to return for a request without a result. */
+    let missing: Node | null = null;
     const ask = async (
       operation: "exists" | "getData" | "getChildren" | "getAcl",
     ): Promise<JuteReader | null> => {
@@ -200,6 +221,10 @@ export class ZooKeeperSide implements KeySide {
       if (error === errors.none) return body;
       // Rollcall shows a provider's node to a token that may read its service, but not its ACL.
       if (error === errors.noNode || (error === errors.noAuth && operation === "getAcl")) return null;
+      if (error === errors.noAuth && path !== "/") {
+        missing = { data: null, stat: null, isProtected: true, children: [], warning: undefined };
+        return null;
+      }
       const hint =
         error === errors.noAuth
           ? "access is denied. Give credentials, or leave it out with --prefix"
@@ -207,13 +232,13 @@ export class ZooKeeperSide implements KeySide {
       throw new Error(`${path} cannot be read: ${hint}`);
     };
     // Only this watch fires when a missing node is created.
-    if (isRoot && (await ask("exists")) === null) return null;
+    if (isRoot && (await ask("exists")) === null) return missing;
     const content = await ask("getData");
-    if (content === null) return null;
+    if (content === null) return missing;
     const [data, stat] = [content.bufferOrNull(), readStat(content)];
     const isLeaf = stat.session !== 0n;
     const [names, acl] = await Promise.all([isLeaf ? null : ask("getChildren"), ask("getAcl")]);
-    if (names === null && !isLeaf) return null;
+    if (names === null && !isLeaf) return missing;
     const rights = acl?.list(() => `${acl.int()} ${acl.text()}:${acl.text()}`);
     const children = names?.list(() => `${path === "/" ? "" : path}/${names.text()}`) ?? [];
     return {
@@ -241,12 +266,13 @@ export class ZooKeeperSide implements KeySide {
   }
 
   #entryOf(name: string, { data, stat, isProtected, warning }: Node): KeyEntry {
+    if (stat === null) return unreadableKey(name, "the link may not read it, or anything below it");
     const [bytes, facts] = data === null ? [Buffer.alloc(0), withoutData] : [data, ""];
     const isLeased = stat.session !== 0n;
     const entry = keyEntry(
       { name, bytes, facts, isLeased, isBareNode: !isLeased && bytes.length === 0 },
       {
-        version: `${stat.modifiedZxid} ${isProtected} ${warning ?? ""}`,
+        version: `${stat.modifiedZxid} ${stat.aclVersion} ${isProtected} ${warning ?? ""}`,
         owner: this.#owners.get(stat.session) ?? "original",
         mayAnnounce: isLeased || !this.#settings.needsLease?.(name),
       },
@@ -272,6 +298,8 @@ export class ZooKeeperSide implements KeySide {
     if (puts.some(({ copy }) => copy.value.provider !== null)) await this.#markSession(connection);
     if (!this.isHome) await this.#raiseCounters(connection, puts);
     const refusals = await inParallel(puts, async ({ copy: { value }, present }) => {
+      if (Buffer.byteLength(value.name) + value.bytes.length > nodeBytesMax)
+        return "it is too large for a request of 1 MiB";
       if (present === undefined)
         return refusalFor(await this.#create(connection, value.name, dataOf(value), value.provider !== null));
       const stat = await this.#statIfUnchanged(connection, present);
@@ -390,7 +418,9 @@ export class ZooKeeperSide implements KeySide {
   /** A node that was deleted and created again starts at the same version, so only its zxid identifies it. */
   async #statIfUnchanged(connection: Connection, { id, version }: KeyEntry): Promise<Stat | null> {
     const stat = await statOf(connection, id);
-    return stat !== null && version.startsWith(`${stat.modifiedZxid} `) ? stat : null;
+    if (stat !== null && version.startsWith(`${stat.modifiedZxid} ${stat.aclVersion} `)) return stat;
+    this.#reread(id);
+    return null;
   }
 }
 
@@ -462,10 +492,10 @@ function writeCreate(
 
 function readStat(body: JuteReader): Stat {
   const [, modifiedZxid] = [body.long(), body.long(), body.long(), body.long()];
-  const [version, childChanges] = [body.int(), body.int(), body.int()];
+  const [version, childChanges, aclVersion] = [body.int(), body.int(), body.int()];
   const [session, , children] = [body.long(), body.int(), body.int()];
   // `cversion` counts creations and deletions, and wraps around.
-  return { modifiedZxid, version, session, nextNumber: (childChanges + children) >>> 1 };
+  return { modifiedZxid, version, aclVersion, session, nextNumber: (childChanges + children) >>> 1 };
 }
 
 function refusalFor(error: number): Refusal {

@@ -11,6 +11,7 @@ import type { Key } from "../../../src/links/keys.ts";
 import { EtcdSide } from "../../../src/links/sides/etcd.ts";
 import { ZooKeeperSide } from "../../../src/links/sides/zookeeper.ts";
 import { askEtcd, expectEtcdKeysCopied, expectZnodesCopied, zooKeeperAt } from "../../links/key-copies.ts";
+import { expectPrivateZnodesSkipped } from "../../links/private-znodes.ts";
 import { startEtcd, startZooKeeper } from "./servers.ts";
 
 const { signal } = new AbortController();
@@ -114,6 +115,38 @@ test("a watch of etcd that is dropped silently is replaced, also after a compact
   await remove(at, 1);
   await askEtcd(at, "kv/compaction", { revision: (await put(at, 2)).header.revision });
   await expect.poll(names, { timeout: 30_000 }).toEqual(["web.rpc/2"]);
+});
+
+test("etcd is listed in pages that its gateway passes on, also when a watch has too much to catch up on", async (context) => {
+  const { at } = await startEtcd(context);
+  const fill = async (from: number): Promise<void> => {
+    for (let id = from; id < from + 50; id += 1)
+      await askEtcd(at, "kv/put", { key: btoa(`web.rpc/${id}`), value: btoa("x".repeat(1_100_000)) });
+  };
+  await fill(0);
+  const { names, duringOutage } = await followEtcd(at);
+  expect(names()).toHaveLength(50);
+  await duringOutage(() => fill(50));
+  await expect.poll(names).toHaveLength(100);
+});
+
+test.for(["etcd", "zookeeper"])(
+  "a value that is too large for %s stops no other write",
+  async (kind, context) => {
+    const [start, Side] = kind === "etcd" ? [startEtcd, EtcdSide] : [startZooKeeper, ZooKeeperSide];
+    const side = new Side(remote(`${kind}://${(await start(context)).at}`), settings(["/"]));
+    onTestFinished(() => side.close());
+    const puts = [3_000_000, 1_700_000, 1_048_510].map((bytes, i) => {
+      const value = { name: `/${i}`, bytes: Buffer.alloc(bytes), facts: "", provider: null, isLeased: false };
+      return { copy: { id: value.name, value, digest: "" }, present: undefined };
+    });
+    const refusal: unknown = expect.stringContaining("too large");
+    expect(await side.put(puts, signal)).toEqual([refusal, refusal, null]);
+  },
+);
+
+test("a private znode of a real ZooKeeper stops nothing else", async (context) => {
+  await expectPrivateZnodesSkipped((await startZooKeeper(context)).at);
 });
 
 test("the rights that a user of etcd lacks are named, and nothing is written", async (context) => {
