@@ -78,9 +78,9 @@ export function digestWithExtras(key: Key): string {
 
 interface Selection {
   /** Whether a provider's key is copied. An unreadable key may be one, and comes without a provider. */
-  isProvider(key: Key): boolean;
+  readonly isProvider: (key: Key) => boolean;
   /** Whether a key without a lease is copied as a persistent key. */
-  isCopiedKey(key: Key): boolean;
+  readonly isCopiedKey: (key: Key) => boolean;
 }
 
 /** Providers' keys are copied under the link's lease or session, which also marks them. */
