@@ -134,7 +134,8 @@ export class RemoteHttp {
       heard();
       await this.#checkSender(exchange, response, request.signal);
       if (response.status !== 200) throw unexpected(request, await readResponse(response, exchange));
-      for await (const line of linesOf(response.body, heard)) yield checked(request, line, schema);
+      for await (const line of linesOf(withLastNewline(response.body), heard))
+        yield checked(request, line, schema);
     } catch (error) {
       const isCut = (error as { code?: string }).code === "ECONNRESET";
       this.#failed(exchange, isCut ? new Error(`${exchange.server}: closed by the other side`) : error);
@@ -214,6 +215,12 @@ export class RemoteHttp {
     this.#isDoubted = true;
     if (this.#end !== undefined) this.#end.hostIndex = this.#current;
   }
+}
+
+/** etcd's gateway ends a watch with an error that has no newline after it. */
+async function* withLastNewline(body: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  yield* body;
+  yield Buffer.from("\n");
 }
 
 export function isSuccess({ status }: MemberResponse): boolean {
