@@ -105,8 +105,7 @@ export function errorFromResponse(
     status: response.status,
     detail,
     outcome,
-    // Writes of the SDK may all be repeated (by key, or because they are renewals), so an unknown outcome is
-    // worth another try.
+    // An unknown outcome is worth another try. `RetryPolicy.isOnce` stops the writes for which that is not safe.
     retryable: problem.retryable === true || outcome === "unknown" || isPassing(response.status),
     retryAfterMs: parseRetryAfter(response.headers["retry-after"]),
     requestId:

@@ -10,6 +10,7 @@ import { serverUrls } from "../base/lib/server-urls.ts";
 import type { Attempt } from "./calls/attempt.ts";
 import { backgroundClock, clock as systemClock, type Clock } from "./lib/clock.ts";
 import { ClusterClient, type Answer, type Call } from "./cluster/cluster-client.ts";
+import { repeatable } from "./cluster/repeats.ts";
 import { Campaigns } from "./provider/campaigns.ts";
 import { Stopping, type DrainObserver, type ShutDownOptions } from "./provider/stopping.ts";
 import { elect, type ElectionOptions, type Leadership } from "./provider/election.ts";
@@ -337,10 +338,15 @@ export class Registry extends EventEmitter<RegistryEvents> {
     for await (const { event } of watch(this.#cluster, { ...query, signal }, options)) yield event;
   }
 
-  /** Any other call of the API, with this client's choice of members, retries and errors. */
+  /**
+   * Any other call of the API, with this client's choice of members, retries and errors. A write takes effect at most
+   * once. If its response is lost and a repeat is not safe, it rejects with the outcome `unknown`.
+   */
   call<Body>(call: Call): Promise<Answer<Body>> {
     this.#mustBeOpen();
-    return this.#cluster.call<Body>({ ...call, signal: this.#untilClosed(call.signal) });
+    const safe = repeatable(call);
+    const signal = this.#untilClosed(call.signal);
+    return this.#cluster.call<Body>({ ...(safe ?? call), signal }, { isOnce: safe === null });
   }
 
   /** The instances that are registered through this object now. */

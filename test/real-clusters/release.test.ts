@@ -8,7 +8,7 @@ import { afterAll, beforeEach, expect, test } from "vitest";
 import { keyStoreNames } from "../../src/api/key-stores.ts";
 import type { Json } from "../../src/api/types.ts";
 import { servedBackup } from "../support/served-backup.ts";
-import type * as Client from "../../src/client/registry.ts";
+import * as Client from "../../src/client/registry.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import {
   mustStillWork,
@@ -30,6 +30,7 @@ import { Load } from "../release/load.ts";
 import { steadyLeader, TestCluster, type Answer, type ClusterSettings } from "../support/cluster.ts";
 import { freePortRun, freePorts } from "../support/free-ports.ts";
 import { compileCache, type MemberProcess } from "../support/member-process.ts";
+import { losingProxy } from "../support/losing-proxy.ts";
 import { needsCommits } from "../support/needs.ts";
 import { listAt } from "../support/registrations.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -271,3 +272,46 @@ test.each(releaseNames)("a backup of the %s release is served and restored by to
   );
   await mustStillWork(addressesOf(member), holders);
 });
+
+test.each(["first", "1.3.0"] as const)(
+  "a write whose response is lost takes effect once while members of the %s release are upgraded",
+  async (name) => {
+    const { cluster } = await startRelease(name, { size: 2 });
+    const [earlier, upgraded] = [cluster.member("n1"), cluster.member("n2")];
+    await upgraded.kill("SIGTERM");
+    run(upgraded);
+    await cluster.ready();
+    const patience = { timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
+    await using direct = new Client.Registry({ servers: upgraded.clientUrl, ...patience });
+    const bodies = {
+      "/v1/services/web/instances/a": (host: string) => ({ host, port: 1, ttlMs: 600_000 }),
+      "/v1/keys/etcd/value?key=a": (value: string) => ({ value }),
+      "/v1/configurations/G/a": (content: string) => ({ content }),
+    };
+    for (const [first, others] of [
+      [earlier, upgraded],
+      [upgraded, earlier],
+    ] as const)
+      for (const [path, bodyWith] of Object.entries(bodies)) {
+        const overwrite = async () =>
+          void (await direct.call({ method: "PUT", path, body: bodyWith("newer") }));
+        const servers = await losingProxy({ first: first.clientUrl, others: others.clientUrl }, overwrite);
+        await using registry = new Client.Registry({ servers, ...patience });
+        const call = { method: "PUT", path, body: bodyWith("older"), idempotencyKey: first.id } as const;
+        const outcome = await registry.call(call).then(
+          () => "applied",
+          (error: Client.RegistryError) => error.outcome,
+        );
+        expect(outcome, path).toBe(path.includes("instances") ? "applied" : "unknown");
+        if (first === upgraded) await direct.call(call);
+        const { body } = await direct.call<{ instance?: object }>({ method: "GET", path });
+        expect(body.instance ?? body).toMatchObject(bodyWith("newer"));
+      }
+    // The earlier release keeps the same results, and loads them again.
+    await cluster.request(earlier, "POST", "/v1/cluster/compact");
+    await earlier.kill("SIGTERM");
+    run(earlier, unpacked.get(name)!.program);
+    await cluster.ready();
+    await cluster.sameState();
+  },
+);

@@ -71,3 +71,13 @@ export class RollcallError extends Error {
     this.currentRevision = details.currentRevision ?? null;
   }
 }
+
+/** The failure of a request that has already written some of its parts, so it must not say `not_applied`. */
+export function partlyApplied(error: unknown): unknown {
+  if (!(error instanceof RollcallError)) return error;
+  const { code, message, retryAfterMs } = error;
+  return new RollcallError(code, message, {
+    outcome: "unknown",
+    ...(retryAfterMs !== null && { retryAfterMs }),
+  });
+}

@@ -147,7 +147,8 @@ export class Api {
       return await send(call, { goesOn });
     } catch (error) {
       if (!(error instanceof RegistryError)) throw error;
-      throw failureOf(error, failures.size > 0 ? [...failures.values()] : undefined);
+      if (!error.retryable || !failures.has(error.server)) failures.set(error.server, error);
+      throw failureOf(error, [...failures.values()]);
     } finally {
       isOver = true;
       clearTimeout(timer);

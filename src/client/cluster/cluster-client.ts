@@ -182,10 +182,10 @@ export class ClusterClient {
         if (open.size === 0) askAt = clock.now();
         continue;
       }
-      // A member that refuses the token has not looked at what became of an earlier attempt.
-      if (maybeApplied && (result.status === 401 || result.status === 403))
-        throw result.withOutcome("unknown");
-      if (!result.retryable || (isOnce && result.outcome === "unknown")) throw result;
+      if (!result.retryable || (isOnce && result.outcome === "unknown")) {
+        const hasOtherAttempt = maybeApplied || (call.method !== "GET" && open.size > 0);
+        throw hasOtherAttempt && !isKeptResult(call, result) ? result.withOutcome("unknown") : result;
+      }
       failures += 1;
       maybeApplied ||= result.outcome === "unknown";
       if (result.status !== null) lastRefusal = result;
@@ -259,6 +259,16 @@ export class ClusterClient {
       return { server, result };
     }
   }
+}
+
+/**
+ * Whether a refusal holds for all attempts, because only the log gives it. A member can make any other refusal without a
+ * look at earlier attempts, for example of a token that the first attempt has removed.
+ */
+function isKeptResult({ idempotencyKey }: Call, { code }: RegistryError): boolean {
+  return (
+    idempotencyKey !== undefined && ["not_registered", "superseded", "precondition_failed"].includes(code)
+  );
 }
 
 function isSuccess({ status }: Pick<MemberResponse, "status">): boolean {

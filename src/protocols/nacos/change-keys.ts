@@ -1,6 +1,7 @@
 /** Read, decide and write on keys, as one atomic step. */
 
-import { writeIf, isUnchanged } from "../../serving/writes/update.ts";
+import { progressOf, writeOnceIf } from "../../serving/writes/repeats.ts";
+import { isUnchanged } from "../../serving/writes/update.ts";
 import type { Operation } from "../../state/keyspace/model.ts";
 import type { Caller, WriteLimits } from "../../serving/contract.ts";
 import { timeouts } from "../../serving/limits.ts";
@@ -9,6 +10,8 @@ import { timeouts } from "../../serving/limits.ts";
 export interface Writer {
   readonly caller: Caller;
   readonly options?: Pick<WriteLimits, "timeoutMs">;
+  /** From `repeatIdOf`. It stands for one change. */
+  readonly repeatId?: string | null;
 }
 
 export interface Decision<Result> {
@@ -19,18 +22,25 @@ export interface Decision<Result> {
 /**
  * Calls `decide`, and commits its operations if the keys are still as this member has them. Otherwise it decides
  * again. A decision without operations goes through the log too, because this member's copy may be stale.
+ *
+ * `success`: the result that is remembered under the writer's `repeatId`. After any other, a repeat decides again.
  */
 export function changeKeys<const Result>(
-  { caller, options }: Writer,
+  { caller, options, repeatId = null }: Writer,
   keys: readonly string[],
   decide: () => Decision<Result>,
+  success?: NoInfer<Result>,
 ): Promise<Result> {
-  // Only the timeout: an idempotency key would give a second attempt the result of the first.
   const limits = { timeoutMs: options?.timeoutMs ?? timeouts.writeMsDefault };
   const attempt = async (): Promise<Result> => {
+    const { revision, idempotencyKey } = progressOf(caller, repeatId);
+    if (revision !== null && success !== undefined) return success;
     const { operations, result } = decide();
     const compare = keys.map((name) => isUnchanged(caller.view, name));
-    await writeIf(caller, compare, operations, limits);
+    await writeOnceIf(caller, compare, operations, {
+      ...limits,
+      idempotencyKey: result === success ? idempotencyKey : null,
+    });
     return result;
   };
   return caller.update(keys[0] ?? "", attempt, limits);

@@ -191,6 +191,10 @@ export class View implements MachineView {
     return this.#isLimited ? pages.map((page) => page.filter(({ name }) => this.#seesName(name))) : pages;
   }
 
+  keptResult(by: string | null, key: string) {
+    return by === this.#caller.name ? this.#all.keptResult(by, key) : null;
+  }
+
   revisionBefore(ageMs: number): number {
     return this.#all.revisionBefore(ageMs);
   }

@@ -91,7 +91,7 @@ export class SharedState {
   }
 
   /** The owner of the instances and keys that the sender stores. A rotation in the token file appends `-old`. */
-  ownerFor({ by }: Sender): string | null {
+  ownerFor({ by }: Pick<Sender, "by">): string | null {
     if (by === null || !isInForce("owners", this.counters)) return null;
     const isRotated =
       by.endsWith("-old") &&

@@ -97,6 +97,12 @@ export class KeptResults {
     this.#kept = new FairQueue("idempotencyResults", state.usage);
   }
 
+  /** Whatever command it was the result of. */
+  findByKey(write: Pick<KeptResult, "owner" | "key">, now: number): KeptResult | null {
+    const kept = this.#kept.get(nameOf(write)) ?? this.#kept.get(write.key);
+    return kept === null || isTooOld(kept, now) ? null : kept;
+  }
+
   find(write: Pick<KeptResult, "owner" | "key" | "fingerprint">, now: number): KeptResult | null {
     const own = this.#kept.get(nameOf(write));
     if (own !== null && !isTooOld(own, now)) return own;

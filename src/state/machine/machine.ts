@@ -12,7 +12,7 @@ import { addressOf } from "../registry/silence.ts";
 import { applyBatch, type AppliedBatch } from "./apply.ts";
 import { firstDue } from "./due.ts";
 import { ExpiryView } from "./expiry-view.ts";
-import type { Command, CommandBatch } from "./commands.ts";
+import type { Command, CommandBatch, CommandResult } from "./commands.ts";
 import { selectHistory } from "../registry/data/history.ts";
 import { loadState } from "./load.ts";
 import { instanceOf } from "../keyspace/described-instance.ts";
@@ -292,6 +292,11 @@ export class Machine implements MachineView {
 
   eventsSince(revision: number): EventsSince {
     return this.#state.events.since(revision, this.revision);
+  }
+
+  keptResult(by: string | null, key: string): CommandResult | null {
+    const { registry, keptResults } = this.#state;
+    return keptResults.findByKey({ owner: registry.ownerFor({ by }), key }, registry.now)?.result ?? null;
   }
 
   revisionBefore(ageMs: number): number {

@@ -4,7 +4,7 @@ import type { KeyspaceUse, KeyspaceView } from "../keyspace/view.ts";
 import type { RemovedServices } from "../registry/data/removed-services.ts";
 import type { RegistryView } from "../registry/view.ts";
 import type { Amount, UsageView } from "../common/usage.ts";
-import type { RegistryEvent } from "./commands.ts";
+import type { CommandResult, RegistryEvent } from "./commands.ts";
 import type { AdministrationView } from "../administration/view.ts";
 import type { ExpiryView } from "./expiry-view.ts";
 import type { Quota } from "../common/quotas.ts";
@@ -28,6 +28,8 @@ export interface MachineView extends RegistryView, KeyspaceView {
   revisionBefore(ageMs: number): number;
   /** The cluster time of this revision. A later time if its event is no longer kept. */
   timeOf(revision: number): number;
+  /** The result of the write that the token named `by` has sent with this idempotency key, while it is kept. */
+  keptResult(by: string | null, key: string): CommandResult | null;
   readonly expiry: Pick<ExpiryView, "mayHold" | "endedAt" | "troubles" | "markCount" | "holdsInEffect">;
   readonly removedServices: Pick<RemovedServices, "size" | "find" | "all">;
   readonly usage: UsageView;

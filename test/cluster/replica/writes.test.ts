@@ -280,6 +280,21 @@ test("a leader confirms withdrawals only in its own term, and for a bounded numb
   expect(withdraw("further", 3)).toEqual({ kind: "done", index: 7 });
 });
 
+test.each([
+  ["is dropped if its client has given up", register("a"), true, 500, false],
+  ["is sent if its client waits", register("a"), false, 500, true],
+  ["is sent if its client has left without waiting", deregister("a"), true, 0, true],
+  ["is sent without its client if it only renews", renewOne("a"), true, 500, true],
+])("a queued write %s", (_, command, isGone, waitMs, isSent) => {
+  const { writes, forwardedInTurn, pass } = bench("n2");
+  const answers: WriteResponse[] = [];
+  const options = { timeoutMs: 1_000, idempotencyKey: null, by: null, isAbandoned: () => isGone };
+  writes.submit(command, options, (answer) => answers.push(answer));
+  pass(waitMs);
+  expect(forwardedInTurn()).toEqual(isSent ? [[command.kind]] : []);
+  expect(answers).toMatchObject(isSent ? [] : [{ error: { outcome: "not_applied" } }]);
+});
+
 test.each([false, true])(
   "a write with an idempotency key is repeated only for a waiting client: gone %s",
   (isGone) => {

@@ -53,6 +53,9 @@ interface SpaceLeft {
 /** The share of the queue that ordinary writes may fill. The rest is for priority writes. */
 const ordinaryShare = 0.9;
 
+/** A client may send a write and close its connection at once, as a process that exits does. It has not given up. */
+const givenUpAfterMs = 100;
+
 export class WriteQueue {
   readonly #limits: WriteQueueLimits;
   #priority: PendingWrite[] = [];
@@ -134,8 +137,9 @@ export class WriteQueue {
     return { commands: entryCommandsMax, bytes: entryBytesMax, entryCommandsMax };
   }
 
+  /** Writes whose time is over, or whose client has given up. */
   takeExpired(nowMs: number): readonly PendingWrite[] {
-    const isExpired = (write: PendingWrite): boolean => write.deadlineMs <= nowMs;
+    const isExpired = (write: PendingWrite): boolean => write.deadlineMs <= nowMs || isGivenUp(write, nowMs);
     // This is asked in every turn, and usually nothing has expired.
     if (!this.#priority.some(isExpired) && !this.#ordinary.some(isExpired)) return [];
     const expired = [...this.#priority, ...this.#ordinary].filter(isExpired);
@@ -155,6 +159,12 @@ export class WriteQueue {
 /** Such a write only extends leases, so it can be repeated, and can pass other writes. */
 export function isPlainRenewal({ envelope: { command } }: PendingWrite): boolean {
   return command.kind === "renew" || (command.kind === "renewOne" && command.status === null);
+}
+
+/** Its client may have written at another member since. But a sign of life still counts, and so does the end of a session. */
+function isGivenUp(write: PendingWrite, nowMs: number): boolean {
+  if (nowMs - write.startedMs < givenUpAfterMs || write.isAbandoned?.() !== true) return false;
+  return !isPlainRenewal(write) && !["renewLease", "revokeLease"].includes(write.envelope.command.kind);
 }
 
 function byAge(one: PendingWrite, other: PendingWrite): number {

@@ -271,7 +271,10 @@ export class Writes {
   #endExpiredInQueue(nowMs: number): void {
     const hasLeader = this.#driver.core.leader !== null;
     for (const write of this.#queue.takeExpired(nowMs))
-      this.#respondUnapplied(write, notAcceptedInTime(write, nowMs, hasLeader));
+      this.#respondUnapplied(
+        write,
+        write.deadlineMs > nowMs ? abandoned(write) : notAcceptedInTime(write, nowMs, hasLeader),
+      );
   }
 
   /** This attempt was not applied. The response also depends on the attempts before it. */
@@ -334,7 +337,7 @@ function closed(why: string): RollcallError {
 }
 
 function abandoned({ envelope }: PendingWrite): RollcallError {
-  const detail = `the ${nameOf(envelope.command)} was not sent again, because its client no longer waits`;
+  const detail = `the ${nameOf(envelope.command)} was dropped, because its client no longer waits`;
   return new RollcallError("unavailable", detail);
 }
 

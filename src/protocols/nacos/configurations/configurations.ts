@@ -162,7 +162,7 @@ export function publish(
   condition: Condition,
 ): Promise<boolean> {
   const { view } = writer.caller;
-  return change(writer, name, () => {
+  return change(writer, name, true, () => {
     const present = findConfiguration(view, name);
     if (!condition(present)) return { operations: [], result: false };
     const fields = { ...detailsOf(present ?? noDetails), ...details, ...published };
@@ -175,7 +175,7 @@ export function publish(
 /** Publishes the version that was deleted. */
 export function restore(writer: Writer, name: ConfigurationName): Promise<"restored" | "exists" | "unknown"> {
   const { view } = writer.caller;
-  return change(writer, name, () => {
+  return change(writer, name, "restored", () => {
     if (findConfiguration(view, name) !== null) return { operations: [], result: "exists" };
     const deleted = findDeleted(view, name);
     if (deleted === null) return { operations: [], result: "unknown" };
@@ -193,7 +193,7 @@ export async function remove(
 ): Promise<boolean> {
   const { view } = writer.caller;
   try {
-    const isRemoved = await change(writer, name, () => {
+    const isRemoved = await change(writer, name, true, () => {
       const present = findConfiguration(view, name);
       if (!condition(present)) return { operations: [], result: false };
       const operations: Operation[] = [{ kind: "delete", name: configurationKeyName(name) }];
@@ -218,7 +218,7 @@ export async function remove(
 
 /** Removes a configuration together with its history. Resolves with false if the condition does not hold. */
 export function purge(writer: Writer, name: ConfigurationName, condition: Condition): Promise<boolean> {
-  return change(writer, name, () => {
+  return change(writer, name, true, () => {
     if (!condition(findConfiguration(writer.caller.view, name))) return { operations: [], result: false };
     const operations = keysOf(name).map((key) => ({ kind: "delete", name: key }) as const);
     return { operations, result: true };
@@ -232,11 +232,12 @@ function keysOf(name: ConfigurationName): readonly string[] {
 function change<const Result>(
   writer: Writer,
   name: ConfigurationName,
+  success: NoInfer<Result>,
   decide: () => Decision<Result>,
 ): Promise<Result> {
   // A decision without operations needs the right too.
   writer.caller.must("write", configurationResource(name));
-  return changeKeys(writer, keysOf(name), decide);
+  return changeKeys(writer, keysOf(name), decide, success);
 }
 
 type Fields = Details & Omit<Publication, "details">;

@@ -8,7 +8,7 @@ import type {
   ImportResult,
   ListenerList,
 } from "../../../api/configurations.ts";
-import { RollcallError } from "../../../base/lib/errors.ts";
+import { partlyApplied, RollcallError } from "../../../base/lib/errors.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { body, noBody, readBytes, type BodyRule } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
@@ -19,6 +19,7 @@ import {
 } from "../../../serving/listeners/http/parameters.ts";
 import type { KeyspaceView } from "../../../state/keyspace/view.ts";
 import { oneOf, serviceName, strict, text } from "../../../serving/input/schema-parts.ts";
+import { progressOf, repeatIdOf } from "../../../serving/writes/repeats.ts";
 import { policies } from "../../../serving/policy.ts";
 import { archiveBytesMax, readPublication } from "./fields.ts";
 import * as configurations from "./configurations.ts";
@@ -119,7 +120,6 @@ export const configurationEndpoints: readonly Endpoint[] = [
         .default("abort")
         .describe("What to do if a configuration exists already."),
     },
-    keepsResult: false,
     body: zipBody,
     errors: ["conflict"],
     responses: [
@@ -129,12 +129,15 @@ export const configurationEndpoints: readonly Endpoint[] = [
       const { namespace = call.caller.namespace, ifPresent } = call.query;
       const { readArchive } = await archives();
       const { configurations: given, unrecognized } = await readArchive(call.caller, call.body, namespace);
+      const repeatId = repeatIdOf(call);
+      const partId = (index: number): string | null => repeatId && `${repeatId}/${index}`;
+      const isBegun = (): boolean => progressOf(call.caller, partId(0)).revision !== null;
       if (ifPresent === "abort") {
         await call.caller.read({ consistency: "linearizable", waitMs: call.options.timeoutMs });
         const present = given.find(
           (one) => configurations.findConfiguration(call.caller.view, one.name) !== null,
         );
-        if (present !== undefined)
+        if (present !== undefined && !isBegun())
           throw new RollcallError(
             "conflict",
             `${present.name.group}/${present.name.dataId} exists already, so nothing was imported. Choose to skip or to overwrite existing configurations.`,
@@ -142,8 +145,12 @@ export const configurationEndpoints: readonly Endpoint[] = [
       }
       const condition = ifPresent === "overwrite" ? configurations.always : configurations.ifAbsent;
       const [imported, skipped]: [ConfigurationName[], ConfigurationName[]] = [[], []];
-      for (const one of given) {
-        const isWritten = await configurations.publish(call, one.name, one.publication, condition);
+      for (const [index, one] of given.entries()) {
+        const isWritten = await configurations
+          .publish({ ...call, repeatId: partId(index) }, one.name, one.publication, condition)
+          .catch((error: unknown) => {
+            throw imported.length > 0 ? partlyApplied(error) : error;
+          });
         (isWritten ? imported : skipped).push({ group: one.name.group, dataId: one.name.dataId });
       }
       return json<ImportResult>(200, { imported, skipped, unrecognized });
@@ -200,7 +207,6 @@ export const configurationEndpoints: readonly Endpoint[] = [
       "Publish a configuration. With `ifMd5` only if its content has that MD5 now, and with `ifAbsent` only if it does not exist.",
     params,
     query,
-    keepsResult: false,
     body: body(
       strict({
         content: z.string().min(1, { error: "must not be empty" }).describe("The text of the configuration."),
@@ -223,7 +229,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       const named = { namespace: call.query.namespace ?? call.caller.namespace, ...call.params };
       const condition = ifAbsent ? configurations.ifAbsent : hasMd5(ifMd5);
       const isWritten = await configurations.publish(
-        call,
+        { ...call, repeatId: repeatIdOf(call) },
         named,
         readPublication({ ...given, desc }),
         condition,
@@ -245,7 +251,6 @@ export const configurationEndpoints: readonly Endpoint[] = [
       ifMd5: md5,
       purge: flagParameter.describe("Also delete its history, so that it cannot be restored."),
     },
-    keepsResult: false,
     body: noBody,
     responses: [
       { status: 200, description: "The configuration is deleted, or did not exist.", schema: null },
@@ -253,7 +258,8 @@ export const configurationEndpoints: readonly Endpoint[] = [
     handle: async (call) => {
       const { namespace = call.caller.namespace, ifMd5, purge } = call.query;
       const remove = purge ? configurations.purge : configurations.remove;
-      const isRemoved = await remove(call, { namespace, ...call.params }, hasMd5(ifMd5));
+      const writer = { ...call, repeatId: repeatIdOf(call) };
+      const isRemoved = await remove(writer, { namespace, ...call.params }, hasMd5(ifMd5));
       return written(call.caller.view, isRemoved);
     },
   }),
@@ -265,13 +271,13 @@ export const configurationEndpoints: readonly Endpoint[] = [
     summary: "Publish a deleted configuration again, as it was when it was deleted.",
     params,
     query,
-    keepsResult: false,
     body: noBody,
     errors: ["not_found", "conflict"],
     responses: [{ status: 200, description: "The configuration is published.", schema: null }],
     handle: async (call) => {
       const { group, dataId } = call.params;
-      const outcome = await configurations.restore(call, {
+      const writer = { ...call, repeatId: repeatIdOf(call) };
+      const outcome = await configurations.restore(writer, {
         namespace: call.query.namespace ?? call.caller.namespace,
         group,
         dataId,

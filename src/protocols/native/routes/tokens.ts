@@ -208,10 +208,13 @@ function mustNotBeOnlyInFile(caller: Caller, tokenName: string): void {
   if (caller.view.administration.tokens.named(tokenName) === null) mustNotBeInFile(caller, tokenName);
 }
 
+/** After a write, which has taken effect even if this throws. */
 function stored({ view }: Caller, tokenName: string): TokenJson {
   const found = view.administration.tokens.named(tokenName);
   if (found === null)
-    throw new RollcallError("not_found", `The token ${tokenName} has been removed meanwhile.`);
+    throw new RollcallError("not_found", `The token ${tokenName} has been removed meanwhile.`, {
+      outcome: "unknown",
+    });
   return storedJson(found);
 }
 

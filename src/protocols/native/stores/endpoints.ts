@@ -17,6 +17,7 @@ import {
 } from "../../../serving/listeners/http/parameters.ts";
 import { integer, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
 import { policies } from "../../../serving/policy.ts";
+import { repeatIdOf } from "../../../serving/writes/repeats.ts";
 import { consulStore, etcdStore } from "./flat-stores.ts";
 import { keyAsText, keyChars, keyFromText } from "../../../api/key-text.ts";
 import { changeKey, listKeys, noSuchKey, type Entry, type Store } from "./store.ts";
@@ -60,7 +61,6 @@ export const keyEndpoints: readonly Endpoint[] = [
       "Create or change a key. `store` is `etcd`, `zookeeper` or `consul`. An existing key keeps its lease, flags and ACL. The parent of a ZooKeeper node must exist.",
     params,
     query: { key },
-    keepsResult: false,
     body: body(
       strict({
         value: text(keyspaceLimits.keyValueBytes, 0).optional().describe("The value, stored as UTF-8."),
@@ -81,10 +81,17 @@ export const keyEndpoints: readonly Endpoint[] = [
     ),
     responses: [written],
     errors: ["precondition_failed", "conflict", "storage_full"],
-    handle: async ({ caller, params, query, body: { value, valueBase64 = "", ifRevision }, options }) => {
+    handle: async (call) => {
+      const { caller, params, query, options } = call;
+      const { value, valueBase64 = "", ifRevision } = call.body;
       const [store, key] = [stores[params.store], keyFromText(query.key)];
       const bytes = value === undefined ? Buffer.from(valueBase64, "base64") : Buffer.from(value);
-      const limits = { name: store.nameOf(key), ifRevision, timeoutMs: options.timeoutMs };
+      const limits = {
+        name: store.nameOf(key),
+        ifRevision,
+        timeoutMs: options.timeoutMs,
+        repeatId: repeatIdOf(call),
+      };
       return json(200, {
         revision: await changeKey(caller, limits, (present) => store.put(caller, key, bytes, present)),
       });
@@ -123,13 +130,18 @@ export const keyEndpoints: readonly Endpoint[] = [
     summary: "Delete a key. A ZooKeeper node must have no children.",
     params,
     query: { key, ifRevision: integerParameter(1, Number.MAX_SAFE_INTEGER).optional().describe(ifRevision) },
-    keepsResult: false,
     body: noBody,
     responses: [written],
     errors: ["not_found", "precondition_failed", "conflict"],
-    handle: async ({ caller, params, query, options: { timeoutMs } }) => {
+    handle: async (call) => {
+      const { caller, params, query, options } = call;
       const [store, key] = [stores[params.store], keyFromText(query.key)];
-      const limits = { name: store.nameOf(key), ifRevision: query.ifRevision, timeoutMs };
+      const limits = {
+        name: store.nameOf(key),
+        ifRevision: query.ifRevision,
+        timeoutMs: options.timeoutMs,
+        repeatId: repeatIdOf(call),
+      };
       const revision = await changeKey(caller, limits, (present) => {
         if (present === null) throw noSuchKey(key);
         return store.remove(caller, key);

@@ -1,6 +1,7 @@
 /** One protocol's keys as names and values. A `key` is bytes as that protocol's clients know it; a `name` is stored. */
 
-import { writeIf, isUnchanged } from "../../../serving/writes/update.ts";
+import { progressOf, writeOnceIf } from "../../../serving/writes/repeats.ts";
+import { isUnchanged } from "../../../serving/writes/update.ts";
 import type { Comparison, Key, KeyRange, Operation } from "../../../state/keyspace/model.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
@@ -84,11 +85,19 @@ export async function changeKey(
     name,
     ifRevision,
     timeoutMs,
-  }: { readonly name: string; readonly ifRevision: number | undefined; readonly timeoutMs: number },
+    repeatId,
+  }: {
+    readonly name: string;
+    readonly ifRevision: number | undefined;
+    readonly timeoutMs: number;
+    readonly repeatId: string | null;
+  },
   decide: (present: Key | null) => Change,
 ): Promise<number> {
   await caller.read({ consistency: "linearizable", waitMs: timeoutMs });
-  const attempt = (): Promise<number> => {
+  const attempt = async (): Promise<number> => {
+    const { revision, idempotencyKey } = progressOf(caller, repeatId);
+    if (revision !== null) return revision;
     const present = caller.view.key(name);
     const currentRevision = present?.modRevision ?? 0;
     if (ifRevision !== undefined && ifRevision !== currentRevision) {
@@ -103,7 +112,7 @@ export async function changeKey(
     const { compare = [], operations, by = caller, isBlind = false } = decide(present);
     const needed =
       isBlind && ifRevision === undefined ? compare : [isUnchanged(caller.view, name), ...compare];
-    return writeIf(by, needed, operations, { timeoutMs });
+    return writeOnceIf(by, needed, operations, { timeoutMs, idempotencyKey });
   };
   return caller.update(name, attempt, { timeoutMs });
 }

@@ -2,7 +2,7 @@
 
 import type { ExportedKey, Json } from "../../../api/types.ts";
 import { shorten } from "../../../base/lib/characters.ts";
-import { RollcallError } from "../../../base/lib/errors.ts";
+import { partlyApplied, RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { errorOfFailure, isUnchanged, writeIf } from "../../../serving/writes/update.ts";
 import type { Key, KeyRange } from "../../../state/keyspace/model.ts";
@@ -113,6 +113,7 @@ export async function importKeys(
   await caller.read({ consistency: "linearizable", waitMs: timeoutMs });
   if (dryRun) return decideAll(caller, transfer, keys, overwrite).map(({ result }) => result);
   const results: Result[] = [];
+  let hasWritten = false;
   const writeNextPart = async (): Promise<void> => {
     const decisions = decideAll(caller, transfer, keys.slice(results.length), overwrite);
     const parent = decisions.find(({ result }) => result.missingParent !== undefined)?.result.missingParent;
@@ -125,10 +126,15 @@ export async function importKeys(
       const compare = part.flatMap((one) => one.compare ?? []);
       const operations = part.flatMap((one) => one.operations);
       await writeIf(first.by ?? caller, compare, operations, { timeoutMs });
+      hasWritten = true;
     }
     results.push(...part.map(({ result }) => result));
   };
-  while (results.length < keys.length) await caller.update(keys[0]!.key, writeNextPart, { timeoutMs });
+  try {
+    while (results.length < keys.length) await caller.update(keys[0]!.key, writeNextPart, { timeoutMs });
+  } catch (error) {
+    throw hasWritten ? partlyApplied(error) : error;
+  }
   return results;
 }
 

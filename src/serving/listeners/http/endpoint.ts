@@ -212,7 +212,7 @@ export function write<Body, Json, Params extends ParameterShape = None, Query ex
     readonly method: Exclude<Method, "GET">;
     readonly body: BodyRule<Body>;
     /**
-     * False where a write may be repeated as it is: an `Idempotency-Key` is accepted then, and has no effect.
+     * False where an `Idempotency-Key` is accepted, and has no effect. `docs/guide.ts` names these endpoints.
      */
     readonly keepsResult?: false;
     readonly handle: Handler<WriteCall<Params, Query, Body>, Json>;

@@ -133,7 +133,7 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
     title: "The outcome is unknown",
     retryable: true,
     meaning:
-      "The write was not committed in time, and may still take effect. Send it again with the same `Idempotency-Key`: it takes effect only once.",
+      "The write was not committed in time, and may still take effect. If it had an `Idempotency-Key` and its endpoint takes one, send it again with the same key: it takes effect only once. Otherwise read the current state first.",
   },
   revision_not_reached: {
     status: 504,
