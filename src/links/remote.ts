@@ -72,6 +72,7 @@ export class RemoteHttp {
   readonly #authorization: Authorization;
   readonly #end: End | undefined;
   readonly #probePath: string | undefined;
+  readonly #refusesWith500: boolean;
   #current: number;
   /** Whether the host must say who it is before it gets a write, or this cluster's token. */
   #isDoubted: boolean;
@@ -79,6 +80,7 @@ export class RemoteHttp {
   constructor({ address, tls, end }: Remote, authorization: Authorization = async () => ({})) {
     this.#urls = httpUrls(address);
     this.#end = end;
+    this.#refusesWith500 = address.kind !== "etcd";
     this.#probePath = end && probePaths[address.kind];
     this.#current = (end?.hostIndex ?? 0) % this.#urls.length;
     // A side reads before it writes, so the first response of the other registry comes in time.
@@ -153,6 +155,9 @@ export class RemoteHttp {
     try {
       const response = await this.#transport.request(exchange);
       await this.#checkSender(exchange, response, signal);
+      // A host that refuses one value works, and the next host may not.
+      const mayBeRefusal = this.#refusesWith500 && response.status === 500 && exchange.method !== "GET";
+      if (mayBeRefusal && !passingFailure.test(response.body)) return response;
       if (response.status >= 500) this.#leave(exchange);
       return response;
     } catch (error) {

@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { parseAddress } from "../../src/links/address.ts";
 import { Followed } from "../../src/links/flow.ts";
+import { RemoteHttp } from "../../src/links/remote.ts";
 import type { Source } from "../../src/links/side.ts";
 import { EtcdSide } from "../../src/links/sides/etcd.ts";
 import { EurekaSide } from "../../src/links/sides/eureka.ts";
@@ -108,6 +109,19 @@ test("etcd's pages shrink until they fit, and a value that never fits is listed 
   });
   const entries = await firstList(new EtcdSide(remote(`etcd://${at}`), allKeys));
   expect(entries.map(({ value }) => value.isUnreadable ?? value.bytes.length)).toEqual([400, 400, true, 400]);
+});
+
+test("a write that fails with status 500 leaves its host, unless only its value was refused", async () => {
+  const first = await serveJson(async (path) => [
+    500,
+    path === "/odd" ? "Invalid" : "No known Consul servers",
+  ]);
+  const http = new RemoteHttp(remote(`consul://${first},${await serveJson(async () => [200, true])}`));
+  onTestFinished(() => http.close());
+  const write = (path: string) => http.write({ method: "PUT", path, signal: new AbortController().signal });
+  expect(await write("/odd")).toContain("refused");
+  await expect(write("/usual")).rejects.toThrow("No known Consul servers");
+  expect(await write("/usual")).toBeNull();
 });
 
 test("a ZooKeeper server whose sync fails is not read", async () => {
