@@ -70,11 +70,14 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
         while (this.listing.outage !== null);
       };
       this.#rounds.begun += 1;
+      const startedAt = clock.now();
       try {
         await untilFirstEnds(signal, [(over) => this.side.follow(this.#listener, over), untilRelist]);
       } catch (error) {
         signal.throwIfAborted();
-        failures = this.listing.outage === null ? 1 : failures + 1;
+        // A side that can be listed but not watched fails at once, and must not be listed without a pause.
+        const hasWorked = this.listing.outage === null && clock.now() - startedAt > retryBounds.maxMs;
+        failures = hasWorked ? 1 : failures + 1;
         this.#listener.failed(reasonOf(error));
         await sleep(clock, retryBounds.firstMs + fullJitter(failures, retryBounds, Math.random), signal);
       }

@@ -215,7 +215,7 @@ function remainsInWords({ providers, services, leased, readers, uncopied }: Rema
     leased.total > 0 &&
       `Held by clients there, perhaps as locks: ${leased.total} ${leased.total === 1 ? "key or session" : "keys or sessions"}. Move their users together.`,
     uncopied.total > 0 &&
-      `Only there: ${counted(uncopied.total, "persistent key")}. Copy them with --keys, or delete them.`,
+      `Only there: ${counted(uncopied.total, "persistent key")}. Copy them with --keys, settle those that it covers already, or delete them.`,
   ].filter((sentence) => sentence !== false);
 }
 

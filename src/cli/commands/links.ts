@@ -110,7 +110,7 @@ export function define(link: Command): void {
       ).choices(["in", "out"]),
     )
     .option("--partial", "reverses although the other registry has keys that --keys does not cover")
-    .option("--force", "reverses without comparing; keys with different values stay as they are")
+    .option("--force", "reverses without comparing; missing keys are then copied, and different values stay")
     .action(async (name: string, options: ReverseOptions) =>
       (await import("../links/link-reverse.ts")).reverse(contextOf(reverse), name, options),
     );

@@ -32,7 +32,11 @@ export async function reverse(context: Context, name: string, options: ReverseOp
     // The link no longer reports some of these once the copies have become the originals.
     const samples = [link, turned].flatMap(({ report }) => [report?.notes, report?.acknowledged]);
     const notes = samples.flatMap((sample) => sample?.items.map(({ id, why }) => [id, why] as const) ?? []);
-    for (const [id, why] of new Map(notes)) note(`warning: ${id}: ${why}.`);
+    for (const [id, why] of new Map(notes)) note(`warning: ${id}: ${why.replace(/\.$/, "")}.`);
+    if (options.force && notes.length > 0)
+      note(
+        "warning: Keys that only the new source has are copied now. Keys with different values stay as they are.",
+      );
     if (turned.state !== "copying")
       for (const why of whyNotWorking(turned, Date.now())) note(`warning: ${why}`);
     const [from, to] =
