@@ -31,6 +31,7 @@ import { Registration, type Removal } from "./provider/registration.ts";
 import { warnOfRefusal } from "./refusals.ts";
 import { Renewer } from "./provider/renewer.ts";
 import { SavedLists } from "./discovery/saved-lists.ts";
+import { SharedWatches } from "./discovery/shared-watch.ts";
 import { Service, type Ejection, type ServiceOptions } from "./discovery/service.ts";
 import { processShutdown, Shutdown, type SignalSource } from "./provider/shutdown.ts";
 import { HttpTransport, type Transport } from "./cluster/transport.ts";
@@ -131,6 +132,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
   /** For lists and other background work, which must not keep the process alive. */
   readonly #background: ClusterClient;
   readonly #drainObserver: DrainObserver | undefined;
+  readonly #watches: SharedWatches;
   readonly #renewer: Renewer;
   readonly #shutdown: Shutdown | undefined;
   readonly #saved: SavedLists | undefined;
@@ -181,6 +183,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
     this.#background = clusterFor(false);
     this.#transports = [this.#cluster.transport, this.#background.transport];
     this.#renewer = new Renewer({ send: (call) => this.#cluster.call(call), clock: this.#clock, random });
+    this.#watches = new SharedWatches(this.#background, options.watchIdleMs ?? 4_500);
     this.#campaigns = new Campaigns(this.#clock);
     this.#saved =
       options.savedListsFolder === undefined ? undefined : new SavedLists(options.savedListsFolder);
@@ -314,7 +317,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
       {
         cluster: this.#background,
         clock: this.#clock,
-        watchIdleMs: this.#options.watchIdleMs ?? 4_500,
+        watches: this.#watches,
         saved: this.#saved,
         fetch: this.#options.fetch ?? globalThis.fetch,
         ended: () => this.#services.delete(key),

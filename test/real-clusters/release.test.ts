@@ -91,6 +91,19 @@ async function startLoad({ members }: TestCluster, client: string): Promise<Load
   return new Load(new Registry({ servers: members.map(({ clientUrl }) => clientUrl) }));
 }
 
+/** Today's client adds and drops lists, beside one that the member refuses. */
+async function followSeveralServices(servers: string): Promise<void> {
+  await using registry = new Client.Registry({ servers, deregisterOnExit: false });
+  const [kept, dropped] = [registry.service("kept"), registry.service("dropped")];
+  await expect(registry.service("x".repeat(2_000)).ready()).rejects.toMatchObject({ status: 400 });
+  const added = await registry.service("added").ready({ min: 0 });
+  await dropped.close();
+  for (const list of [kept, added]) {
+    await registry.register({ service: list.name, port: 1 });
+    await waitFor(() => list.instances.length === 1 && list.state.source === "watch", { what: list.name });
+  }
+}
+
 /** True from a release until the next command version is opened. Until then, members can always go back to it. */
 async function knowsAllCommands(name: ReleaseName): Promise<boolean> {
   if (!releasesSince("1.0.0").includes(name)) return false;
@@ -228,6 +241,7 @@ test.each(
     await waitFor(() => load.registered.length > 0 && load.calls > 0, { what: "a write and a call" });
     await load.stop();
     expect(load.failures).toEqual([]);
+    if (clients === "today") await followSeveralServices(clientUrl);
   },
 );
 

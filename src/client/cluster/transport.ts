@@ -9,6 +9,7 @@ import type * as Http from "node:http";
 import type * as Https from "node:https";
 import { createRequire } from "node:module";
 import type { Readable } from "node:stream";
+import type * as Tls from "node:tls";
 import { cleanToken, tokenRule } from "../../base/lib/access-token.ts";
 import { connectionFailure } from "../../base/lib/connection-failure.ts";
 import { backgroundClock, clock as systemClock, type Clock } from "../lib/clock.ts";
@@ -171,9 +172,12 @@ export class HttpTransport implements Transport {
 
   #agentFor(isSecure: boolean): Http.Agent {
     if (!isSecure) return this.#http;
+    const { tls } = this.#options;
     this.#https ??= new (load("node:https") as typeof Https).Agent({
       keepAlive: true,
-      ...this.#options.tls,
+      ...tls,
+      // Otherwise each connection parses the certificates and the key again.
+      ...(tls && { secureContext: (load("node:tls") as typeof Tls).createSecureContext(tls) }),
     });
     return this.#https;
   }

@@ -1,5 +1,5 @@
 /**
- * Keeps one service's instances up to date, by a watch, or by long polling where watches do not get through.
+ * Keeps one service's instances up to date, by a shared watch, or by long polling where watches do not get through.
  *
  * A list is never thrown away because no member responds. It gets older, and `ageMs` says how old it is. A process
  * that starts while nobody responds begins with the list that was saved on disk.
@@ -9,13 +9,14 @@ import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
 import { fullJitter } from "../../base/lib/backoff.ts";
 import { sleep, type Cancel } from "../lib/clock.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import { RegistryError } from "../errors.ts";
+import type { RegistryError } from "../errors.ts";
 import { InstanceSet } from "./instance-set.ts";
 import { exactInstancesPath, queryString, revisionOf } from "../cluster/paths.ts";
 import { asRegistryError, isRefusal, Trouble, warnOfRefusal } from "../refusals.ts";
 import type { SavedLists } from "./saved-lists.ts";
 import type { Instance, ServiceList } from "../types.ts";
-import { watch } from "./watch.ts";
+import { failureBounds, type SharedWatches, type WatchedList } from "./shared-watch.ts";
+import type { Watched } from "./watch.ts";
 
 export interface ListListener {
   /** The instances or the traffic split have changed, or this is the first list. */
@@ -36,14 +37,13 @@ const watchAgainAfterMs = 60_000;
 const pollWaitMs = 2_000;
 /** The shortest pause between two reads of a service that changes all the time. */
 const pollPauseMs = 50;
-const failureBounds = { firstMs: 100, maxMs: 5_000 };
 /** With the default TTL every instance that lives has registered with a new cluster after this time. */
 const inheritedMs = 30_000;
 
 export class ListUpdater {
   readonly #cluster: ClusterClient;
   readonly #service: { readonly namespace: string | undefined; readonly name: string };
-  readonly #watchIdleMs: number;
+  readonly #watches: SharedWatches;
   readonly #saved: SavedLists | undefined;
   readonly #listener: ListListener;
   readonly #set: InstanceSet;
@@ -55,19 +55,18 @@ export class ListUpdater {
   #inherited: readonly Instance[] = [];
   #cancelInherited: Cancel = () => {};
   #confirmedAt = Number.NEGATIVE_INFINITY;
-  #watchAgainAt = Number.NEGATIVE_INFINITY;
   #lastError: unknown = null;
   readonly #polls = new Trouble();
 
   constructor(
     cluster: ClusterClient,
     service: { readonly namespace: string | undefined; readonly name: string },
-    options: { readonly watchIdleMs: number; readonly saved: SavedLists | undefined },
+    options: { readonly watches: SharedWatches; readonly saved: SavedLists | undefined },
     listener: ListListener,
   ) {
     this.#cluster = cluster;
     this.#service = service;
-    this.#watchIdleMs = options.watchIdleMs;
+    this.#watches = options.watches;
     this.#saved = options.saved;
     this.#listener = listener;
     this.#set = new InstanceSet(service.name);
@@ -99,32 +98,15 @@ export class ListUpdater {
   /** Runs until `close`. Never rejects. */
   async run(): Promise<void> {
     const { signal } = this.#stop;
-    const { clock, random } = this.#cluster;
-    for (let failures = 0; !signal.aborted;) {
-      const isWatching = clock.now() >= this.#watchAgainAt;
-      try {
-        await (isWatching ? this.#watch() : this.#poll());
-        failures = 0;
-      } catch (error) {
-        if (signal.aborted) return;
-        this.#lastError = error;
-        if (this.#source === "none") await this.#load();
-        if (isWatching) {
-          // Refused for good: poll for a while. Broken again and again: poll once, because a list may get through where
-          // a stream does not.
-          const isRefused = error instanceof RegistryError && !error.retryable;
-          this.#watchAgainAt = clock.now() + (isRefused ? watchAgainAfterMs : pollPauseMs);
-          continue;
-        }
-        // Only a poll counts: a cluster or a proxy may refuse watches alone.
-        const refusal = asRegistryError(error);
-        if (this.#polls.failed(refusal)) {
-          warnOfRefusal(`the list of ${this.#service.name}`, refusal);
-          this.#listener.refused();
-        }
-        failures += 1;
-        await sleep(clock, fullJitter(failures, failureBounds, random), signal).catch(() => {});
-      }
+    const list: WatchedList = {
+      ...this.#service,
+      received: (watched) => this.#received(watched),
+      interrupted: (error) => this.#interrupted(error),
+      read: () => this.#read(0),
+    };
+    while (!signal.aborted) {
+      const departure = await this.#watches.follow(list, signal);
+      await this.#pollAlone(departure === "watchRefused" ? watchAgainAfterMs : 0);
     }
   }
 
@@ -138,29 +120,61 @@ export class ListUpdater {
     return this.#source === "watch" || this.#source === "poll" ? this.#set : null;
   }
 
-  async #watch(): Promise<void> {
-    const query = {
-      namespace: this.#service.namespace,
-      services: [this.#service.name],
-      afterRevision: this.#known === null ? undefined : revisionOf(this.#clusterId, this.#known.revision),
-      signal: this.#stop.signal,
-    };
-    const failuresMax = 2 * this.#cluster.members.count;
-    const options = { idleTimeoutMs: this.#watchIdleMs, failuresMax };
-    for await (const { event, cluster, staleMs } of watch(this.#cluster, query, options)) {
-      this.#comesFrom(cluster);
-      const hasChanged = this.#set.apply(event);
-      this.#learned("watch", staleMs, hasChanged);
-      if (event.type === "sync")
-        this.#listener.loads(new Map(Object.entries(event.loads?.[this.#service.name] ?? {})));
+  #received({ event, cluster, staleMs }: Watched): void {
+    if (this.#isNewerThan(cluster, event.revision)) return;
+    this.#comesFrom(cluster);
+    this.#learned("watch", staleMs, this.#set.apply(event));
+    if (event.type === "sync")
+      this.#listener.loads(new Map(Object.entries(event.loads?.[this.#service.name] ?? {})));
+  }
+
+  /** A member that is behind does not replace a newer list. Revisions of two clusters cannot be compared. */
+  #isNewerThan(cluster: string, revision: number): boolean {
+    return this.#known !== null && cluster === this.#clusterId && revision < this.#known.revision;
+  }
+
+  async #interrupted(error: unknown): Promise<void> {
+    this.#lastError = error;
+    // A file with damaged instances must not end the watch of the other lists.
+    if (this.#source === "none") await this.#load().catch(() => {});
+  }
+
+  /** Polls for this time, and beyond it until a poll succeeds. */
+  async #pollAlone(forMs: number): Promise<void> {
+    const { signal } = this.#stop;
+    const { clock, random } = this.#cluster;
+    const endsAt = clock.now() + forMs;
+    let failures = this.#polls.error === null ? 0 : 1;
+    while (!signal.aborted && (failures > 0 || clock.now() < endsAt)) {
+      const pauseMs = failures === 0 ? pollPauseMs : fullJitter(failures, failureBounds, random);
+      await sleep(clock, pauseMs, signal).catch(() => {});
+      // After a failure the list is asked for at once: a held-back response would leave its age growing although the
+      // registry is back.
+      const failure = await this.#read(failures === 0 ? pollWaitMs : 0);
+      failures = failure === null ? 0 : failures + 1;
     }
   }
 
-  async #poll(): Promise<void> {
+  /** Resolves with the failure, or null. */
+  async #read(waitMs: number): Promise<RegistryError | null> {
+    try {
+      await this.#poll(waitMs);
+      return null;
+    } catch (error) {
+      if (this.#stop.signal.aborted) return null;
+      await this.#interrupted(error);
+      // Only a poll counts: a watch may be refused because of another service.
+      const failure = asRegistryError(error);
+      if (this.#polls.failed(failure)) {
+        warnOfRefusal(`the list of ${this.#service.name}`, failure);
+        this.#listener.refused();
+      }
+      return failure;
+    }
+  }
+
+  async #poll(waitMs: number): Promise<void> {
     const known = this.#known;
-    // After a failure the list is asked for at once: a held-back response would leave its age growing although the
-    // registry is back.
-    const waitMs = known === null || this.#lastError !== null ? 0 : pollWaitMs;
     const response = await this.#cluster.call<ServiceList>({
       method: "GET",
       path: exactInstancesPath(this.#service.namespace, this.#service.name),
@@ -176,19 +190,15 @@ export class ListUpdater {
     const { cluster, revision, staleMs } = response.source;
     // Only watches report the load.
     this.#listener.loads(new Map());
-    // A member that is behind does not replace a newer list. Revisions of two clusters cannot be compared.
-    const isOlder = known !== null && cluster === this.#clusterId && revision < known.revision;
-    if (!isOlder) {
-      this.#comesFrom(cluster);
-      const { instances, revision: listedAt, trafficSplit } = response.body;
-      this.#learned("poll", staleMs, this.#set.replace(instances, listedAt, trafficSplit));
-    }
-    await sleep(this.#cluster.clock, pollPauseMs, this.#stop.signal);
+    if (this.#isNewerThan(cluster, revision)) return;
+    this.#comesFrom(cluster);
+    const { instances, revision: listedAt, trafficSplit } = response.body;
+    this.#learned("poll", staleMs, this.#set.replace(instances, listedAt, trafficSplit));
   }
 
   async #load(): Promise<void> {
     const saved = await this.#saved?.load(this.#service);
-    if (saved === undefined || this.#stop.signal.aborted) return;
+    if (saved === undefined || this.#source !== "none" || this.#stop.signal.aborted) return;
     this.#set.replace(saved.instances, 0, saved.trafficSplit);
     this.#source = "disk";
     this.#confirmedAt = this.#cluster.clock.now() - saved.ageMs;

@@ -15,6 +15,7 @@ import { ListUpdater, type ListSource } from "./list-updater.ts";
 import { matches } from "./instance-set.ts";
 import type { PickRequest, Policy, PolicyFunction } from "../calls/policies.ts";
 import { RetryBudget } from "../calls/retry-budget.ts";
+import type { SharedWatches } from "./shared-watch.ts";
 import type { SavedLists } from "./saved-lists.ts";
 import {
   callAll,
@@ -82,7 +83,7 @@ export interface ServiceEvents {
 export interface ServiceParts {
   /** For background work: a list must not keep the process alive. */
   readonly cluster: ClusterClient;
-  readonly watchIdleMs: number;
+  readonly watches: SharedWatches;
   readonly saved: SavedLists | undefined;
   readonly fetch: typeof fetch;
   /** For timeouts of calls that the application awaits. */
@@ -125,7 +126,7 @@ export class Service extends EventEmitter<ServiceEvents> {
     this.#parts = parts;
     this.#options = options;
     this.#staleAfterMs = options.staleAfterMs ?? 5_000;
-    const { cluster, clock, watchIdleMs, saved } = parts;
+    const { cluster, clock, watches, saved } = parts;
     const { policy = "leastLoaded", preferZone, slowStartMs = 10_000 } = options;
     this.#balancer = new Balancer({ policy, preferZone, slowStartMs }, clock, cluster.random);
     this.#called = {
@@ -143,7 +144,7 @@ export class Service extends EventEmitter<ServiceEvents> {
     this.#updater = new ListUpdater(
       cluster,
       { namespace: options.namespace, name },
-      { watchIdleMs, saved },
+      { watches, saved },
       {
         changed: (all, split) => this.#changed(all, split),
         loads: (loads) => this.#balancer.updateLoads(loads),

@@ -117,7 +117,7 @@ export const guide: readonly GuideSection[] = [
       "`GET /v1/watch` is a stream of events, each with a `type` and a `revision`. As server-sent events, the revision is also the event's id.",
       "`snapshot`: all instances of the watched services. `put`: an instance is new or changed. `delete`: it is gone, with the `reason`. `service`: its protection or its settings have changed.",
       `\`sync\`: the current revision, and how far the member may be behind. It comes every ${seconds(defaultWatchLimits.syncEveryMs)}. \`goaway\`: the member stops or has too many clients, so connect to another one after \`reconnectInMs\`.`,
-      `Renewals may carry the \`load\` of an instance, from 0 to 1. It raises no revision: watches that name their services get it as \`loads\` in the next \`sync\`, for up to ${loadsMax} instances.`,
+      `Renewals may carry the \`load\` of an instance, from 0 to 1. It raises no revision: watches that name their services get it as \`loads\` in the next \`sync\`, for services of up to ${loadsMax.ofService} instances, and up to ${loadsMax.ofWatch} loads in all.`,
       "Every change arrives exactly once, in order of revision.",
       "To resume at any member, send the last revision as `afterRevision` or `Last-Event-ID`. You get what you missed, or a `snapshot` if those events were compacted.",
       "Send a revision as `CLUSTER:REVISION`, with the id from `Rollcall-Cluster`, to be safe when a cluster is replaced: another cluster responds with a `snapshot`.",

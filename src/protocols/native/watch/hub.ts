@@ -8,7 +8,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ServiceEvent } from "../../../state/registry/commands.ts";
 import { selectionOf, type WatchFilter } from "./filter.ts";
 import { goawayFrame, RecentFrames, syncFrame, syncFrames, type WatchFormat } from "./frames.ts";
-import { loadsFor } from "./loads.ts";
+import { LoadReader } from "./loads.ts";
 import { Snapshot } from "./snapshot.ts";
 import { WatchStream, type Delivery, type StreamSource } from "./stream.ts";
 import type { Caller, Core, Subscription } from "../../../serving/contract.ts";
@@ -111,14 +111,14 @@ export class WatchHub {
     await nextTurn();
     const nowMs = performance.now();
     const staleMs = this.#own.member.staleMs();
-    const { view } = this.#own;
+    const reader = new LoadReader(this.#own.view);
     // Nearly all audiences have no loads, and share their frames.
     const shared = { sse: syncFrames("sse", staleMs), ndjson: syncFrames("ndjson", staleMs) };
     const silent: WatchStream[] = [];
     let written = 0;
     for (const audience of this.#audiences.values()) {
       audience.snapshot = null;
-      const loads = loadsFor(view, audience.filter);
+      const loads = reader.of(audience.filter);
       const frameAt =
         loads === undefined ? shared[audience.format] : syncFrames(audience.format, staleMs, loads);
       for (const [stream, { deliveredRevision }] of audience.streams) {

@@ -6,17 +6,40 @@ import { isOpenEnded, type WatchFilter } from "./filter.ts";
 /** By service and id, 0 to 1. */
 export type Loads = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
-/** Every watch gets all loads with every `sync`, so a watch of more instances than this gets none. */
-export const loadsMax = 1_000;
+/** Every watch gets all its loads with every `sync`, so it gets none of a service that would exceed either number. */
+export const loadsMax = { ofService: 1_000, ofWatch: 10_000 };
 
-/** Undefined when there are none, and for a watch that does not name its services. */
-export function loadsFor(registry: RegistryView, filter: WatchFilter): Loads | undefined {
-  const { namespace, services } = filter;
-  if (isOpenEnded(filter)) return undefined;
-  const listed = services.reduce((sum, name) => sum + registry.service(namespace, name).instances.total, 0);
-  if (listed > loadsMax) return undefined;
-  const loads = services
-    .map((name) => [name, registry.loads(namespace, name)] as const)
-    .filter(([, byId]) => Object.keys(byId).length > 0);
-  return loads.length === 0 ? undefined : Object.fromEntries(loads);
+/** For one round of syncs. Each service is read once, however many watches name it. */
+export class LoadReader {
+  readonly #registry: RegistryView;
+  readonly #known = new Map<string, { readonly byId: Loads[string]; readonly count: number }>();
+
+  constructor(registry: RegistryView) {
+    this.#registry = registry;
+  }
+
+  /** Undefined when there are none, and for a watch that does not name its services. */
+  of(filter: WatchFilter): Loads | undefined {
+    if (isOpenEnded(filter)) return undefined;
+    const loads: [string, Loads[string]][] = [];
+    let left = loadsMax.ofWatch;
+    for (const service of filter.services) {
+      const { byId, count } = this.#ofService(filter.namespace, service);
+      if (count === 0 || count > left) continue;
+      left -= count;
+      loads.push([service, byId]);
+    }
+    return loads.length === 0 ? undefined : Object.fromEntries(loads);
+  }
+
+  #ofService(namespace: string, service: string) {
+    const key = `${namespace}/${service}`;
+    const known = this.#known.get(key);
+    if (known !== undefined) return known;
+    const isTooLarge = this.#registry.service(namespace, service).instances.total > loadsMax.ofService;
+    const byId = isTooLarge ? {} : this.#registry.loads(namespace, service);
+    const read = { byId, count: Object.keys(byId).length };
+    this.#known.set(key, read);
+    return read;
+  }
 }
