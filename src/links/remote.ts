@@ -56,6 +56,8 @@ export interface Request {
 export type Authorization = (signal: AbortSignal) => Promise<Readonly<Record<string, string>>>;
 
 const timeoutMs = 10_000;
+/** A working Nacos says this with status 500, to every test of the link's rights. */
+const missingParameter = /Required request parameter|Param \S+ is required/;
 
 /** Cheap, and open without credentials. Only the headers of the response matter. */
 const probePaths: Partial<Record<Kind, string>> = {
@@ -158,7 +160,7 @@ export class RemoteHttp {
       // A host that refuses one value works, and the next host may not.
       const mayBeRefusal = this.#refusesWith500 && response.status === 500 && exchange.method !== "GET";
       if (mayBeRefusal && !passingFailure.test(response.body)) return response;
-      if (response.status >= 500) this.#leave(exchange);
+      if (response.status >= 500 && !missingParameter.test(response.body)) this.#leave(exchange);
       return response;
     } catch (error) {
       return this.#failed(exchange, error);
@@ -241,9 +243,9 @@ export function bodyOf<Schema extends z.ZodType>(
   return checked(request, response.body, schema);
 }
 
-/** Of Consul, and of Nacos' embedded database under parallel writes. */
+/** Of Consul, of Nacos' embedded database under parallel writes, and of a Nacos that forwards to a failed server. */
 const passingFailure =
-  /no cluster leader|no known consul servers|no path to datacenter|rpc error getting client|lock could not be obtained/i;
+  /no cluster leader|no known consul servers|no path to datacenter|rpc error getting client|lock could not be obtained|(?:Connect|ConnectTimeout|SocketTimeout)Exception/i;
 
 /** Consul and Nacos refuse invalid values with 500. */
 export function refusalOf(request: Request, response: MemberResponse): Refusal {

@@ -151,6 +151,9 @@ class Surveyor {
     await this.#try("Nacos' other namespaces: ", async () => {
       const names = await namespacesOf(api, this.#signal).finally(() => api.close());
       names.delete(api.namespace || "public");
+      // In a link's URL, this name stands for `public`.
+      if (names.delete("default"))
+        this.unknown.push("A link does not read the Nacos namespace whose id is default.");
       const withPath = (url: string, path: string): string => `${url.split("/", 3).join("/")}/${path}`;
       for (const name of [...names].sort()) {
         const gateway = settings.gateway === null ? null : withPath(settings.gateway, name);

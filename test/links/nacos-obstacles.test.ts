@@ -6,7 +6,11 @@ import { foreignEntry } from "../../src/links/instances.ts";
 import { keyEntry, type KeyEntry } from "../../src/links/keys.ts";
 import { NacosConfigurationsSide } from "../../src/links/sides/nacos-configurations.ts";
 import { NacosSide } from "../../src/links/sides/nacos.ts";
+import { defaultSettings } from "../../src/links/settings.ts";
+import { recordFor } from "../../src/links/record.ts";
+import { survey } from "../../src/links/survey.ts";
 import { untilFirstEnds } from "../../src/links/tasks.ts";
+import { freePorts } from "../support/free-ports.ts";
 import { countRequests } from "./counting-proxy.ts";
 import { expectSoon, linkTo, NacosAt, standIn } from "./nacos-round-trip.ts";
 
@@ -20,7 +24,14 @@ async function refusing(paths: RegExp, status: number, body: string) {
     obstacle.isThere && paths.test(path) ? [status, body] : null,
   );
   const proxy = new NacosAt(at, "prod");
-  const remote = { address: parseAddress(proxy.url), tls: {}, user: "", secret: async () => null };
+  // Its second host is down.
+  const [closed] = await freePorts(1);
+  const remote = {
+    address: parseAddress(`nacos://${at},127.0.0.1:${closed}/prod`),
+    tls: {},
+    user: "",
+    secret: async () => null,
+  };
   const publish = (dataId: string) => old.ask("POST", "cs/configs", { group: "G", dataId, content: "1" });
   return { old, proxy, remote, obstacle, requests, publish };
 }
@@ -116,4 +127,31 @@ test("a failed heartbeat stops no other, and is the only one to be repeated", as
   await side.keepAlive(copies, signal);
   await side.keepAlive(copies, signal);
   expect(requests.slice(30)).toEqual([expect.stringContaining("port=1&")]);
+});
+
+test("a write that Nacos could not forward is repeated soon", async () => {
+  const failure = "org.apache.http.conn.HttpHostConnectException: Connection refused";
+  const { old, proxy, obstacle, requests } = await refusing(/ns\/instance\?.*port=1/, 500, failure);
+  const { home } = await linkTo(proxy);
+  const web = { serviceName: "web", ip: "127.0.0.1", port: 1 };
+  await home.ask("POST", "ns/instance", web);
+  await expectSoon(() => old.instances("web")).toHaveLength(1);
+  await home.ask("DELETE", "ns/instance", web);
+  await expectSoon(async () => requests).toContainEqual(expect.stringContaining("ns/instance?"));
+  obstacle.isThere = false;
+  await expectSoon(() => old.instances("web")).toEqual([]);
+});
+
+test("a survey does not take the namespace with the id default for public", async ({ signal }) => {
+  const { proxy, obstacle } = await refusing(
+    /namespaces$/,
+    200,
+    '{"code":200,"data":[{"namespace":"default"}]}',
+  );
+  const { context, settings } = await linkTo(proxy);
+  const record = await recordFor(context.registry, "old", { ...defaultSettings, ...settings }, signal);
+  const unknown = async () => (await survey(context, record, signal)).unknown;
+  expect(await unknown()).toEqual([expect.stringContaining("whose id is default")]);
+  obstacle.isThere = false;
+  expect(await unknown()).toEqual([]);
 });

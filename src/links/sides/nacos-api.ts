@@ -8,7 +8,8 @@ import { z } from "zod";
 import { clock } from "../../client/lib/clock.ts";
 import type { MemberResponse } from "../../client/cluster/transport.ts";
 import { readService } from "../../protocols/nacos/names.ts";
-import { bodyOf, isSuccess, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
+import { LinkError } from "../link-error.ts";
+import { bodyOf, isSuccess, RemoteHttp, TooLarge, unexpected, type Remote, type Request } from "../remote.ts";
 
 /** Each in version 1 and in version 3, below `/nacos/`. Null where the link needs none in version 3. */
 const operations = {
@@ -91,7 +92,7 @@ export class NacosApi {
       const line = operations[operation][version === 1 ? 0 : 1];
       if (line === null) continue;
       const request = { ...options, ...requestOf(line, version === 1 ? parameters : inVersion3(parameters)) };
-      const response = await this.#http.ask(request);
+      const response = await this.#askAnyHost(request, operation);
       if (!isUnknownPath(response)) {
         if (failures.length > 0) this.version = version;
         // Version 3 sends some failures with status 200.
@@ -101,6 +102,22 @@ export class NacosApi {
       failures.push(unexpected(request, { ...response, body: "" }).message);
     }
     throw new NoSuchOperation(failures.join(", and "));
+  }
+
+  /**
+   * Nacos refuses single entries with status 500, so the next request may meet a host that is down. Writes are not repeated
+   * here, because the sides look just before each.
+   */
+  async #askAnyHost(request: Request, operation: Operation): Promise<MemberResponse> {
+    const isRepeatable = request.method === "GET" || operation === "heartbeat" || operation === "logIn";
+    for (let left = isRepeatable ? this.#remote.address.hosts.length - 1 : 0; ; left -= 1) {
+      try {
+        return await this.#http.ask(request);
+      } catch (error) {
+        if (left === 0 || request.signal.aborted || error instanceof LinkError || error instanceof TooLarge)
+          throw error;
+      }
+    }
   }
 
   async #token(signal: AbortSignal): Promise<string | null> {

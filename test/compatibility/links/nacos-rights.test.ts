@@ -9,6 +9,7 @@ import { defaultSettings } from "../../../src/links/settings.ts";
 import { survey } from "../../../src/links/survey.ts";
 import { linkContext, startLink, statusOf } from "../../links/in-process.ts";
 import { expectSoon, NacosAt, standIn } from "../../links/nacos-round-trip.ts";
+import { freePorts } from "../../support/free-ports.ts";
 import { needsAddressIn } from "../../support/needs.ts";
 
 test("a link works as a user of one namespace, and names each permission that the user lacks", async (context) => {
@@ -37,7 +38,9 @@ test("a link works as a user of one namespace, and names each permission that th
   const link = linkContext(served.url, "old", {
     credentials: { tls: {}, user: name, secret: async () => name },
   });
-  const given = { url: old.url, namespace: name, gateway: home.url, keys: ["G/"], pollMs: 200 };
+  // One of its hosts is down.
+  const url = old.url.replace("//", `//127.0.0.1:${(await freePorts(1))[0]},`);
+  const given = { url, namespace: name, gateway: home.url, keys: ["G/"], pollMs: 200 };
   startLink(link, given);
   const soon = () => expect.poll(() => statusOf(link), { timeout: 60_000 });
   await soon().toMatchObject({
