@@ -85,10 +85,10 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
   }
 
   readonly #listener: Listener<Value> = {
-    listed: (entries) => {
+    listed: (entries, isContinued) => {
       this.#heard(true);
       this.#rounds.listed = this.#rounds.begun;
-      this.listing.listed(entries, clock.now());
+      this.listing.listed(entries, clock.now(), isContinued);
     },
     changed: (entries, removedIds) => {
       this.#heard(entries.length + removedIds.length > 0);

@@ -33,14 +33,17 @@ export class Listing<Value> {
     return this.#rules.isHome;
   }
 
-  listed(entries: readonly Entry<Value>[], now: number): void {
+  listed(entries: readonly Entry<Value>[], now: number, isContinued = false): void {
     const before = this.#entries;
     this.#entries = new Map();
     for (const entry of entries) this.#add(entry, before.get(entry.id));
     const lost = [...before.values()].filter(({ id }) => !this.#entries.has(id));
-    if (this.#mayHaveLostData([...before.values()], lost)) this.#doubtedUntil = now + this.#rules.keepMs;
-    // What went during an outage was not seen to go. Persistent keys depend on that.
-    else if (this.outage === null) for (const entry of lost) this.#removed(entry, now);
+    // The last key of a prefix is over half of it, too.
+    const isOneDeletion = isContinued && lost.length === 1;
+    if (!isOneDeletion && this.#mayHaveLostData([...before.values()], lost))
+      this.#doubtedUntil = now + this.#rules.keepMs;
+    // A side may come back from an outage with older data. Persistent keys must outlast that.
+    else if (this.outage === null || isContinued) for (const entry of lost) this.#removed(entry, now);
     this.entries = this.#entries;
     this.outage = null;
   }

@@ -1,10 +1,12 @@
 /** `links settle`: an operator says which side is right about keys that differ, and the other side is made equal. */
 
 import { compareText } from "../base/lib/names.ts";
+import { inParallel } from "../client/lib/in-parallel.ts";
 import { parseAddress } from "./address.ts";
 import type { LinkContext } from "./context.ts";
-import { deleteKeys } from "./delete-keys.ts";
+import { deleteKeys, mayBeHidden } from "./delete-keys.ts";
 import { areEqual, foldersIn, obstacleOf, pairsOf, type Pair } from "./key-comparison.ts";
+import { Ledger } from "./ledger.ts";
 import { whenListed } from "./list-once.ts";
 import type { Step } from "./operations.ts";
 import type { LinkRecord } from "./record.ts";
@@ -30,7 +32,9 @@ export async function settleKeys(
 ): Promise<{ readonly steps: readonly Step[]; readonly unknown: readonly string[] }> {
   const { kind } = parseAddress(record.settings.url);
   const covers = (given: string, name: string): boolean =>
-    arePrefixes ? isUnder(kind, [given], name) : given === name;
+    arePrefixes
+      ? isUnder(kind, [kind === "zookeeper" ? given.replace(/(?<=.)\/$/, "") : given], name)
+      : given === name;
   const wiring = new Wiring(context, record);
   const [here, there] = [wiring.homeKeys!, wiring.old.keys!];
   const [source, target] = keep === "here" ? [here, there] : [there, here];
@@ -43,6 +47,19 @@ export async function settleKeys(
     const differs = ({ name, original, present }: Pair): boolean =>
       !areEqual(original, present) && (original !== undefined || mayDelete || !folders.has(name));
     return { pairs, different: pairs.filter(differs) };
+  };
+  const direction = keep === "here" ? "out" : "in";
+  const ledger = new Ledger(context.registry, context.name, record.keysDirection);
+  const whySpared = async ({ name, original, present }: Pair): Promise<string | null> => {
+    const isBehind =
+      present !== undefined && (original === undefined || ledger.has(original) || ledger.has(present));
+    // A running link may also have copied it since the list, and have taken the older value out of its ledger.
+    if (direction !== record.keysDirection && arePrefixes && isBehind)
+      return "it may be a change that the link has not copied yet. To undo it, name the key without --prefix";
+    if (original !== undefined) return null;
+    if (!(await source.side.lacks(name, signal)))
+      return `${mayBeHidden}. Give the link's token and --remote- options`;
+    return mayDelete ? null : "it would be deleted, which needs --delete";
   };
   const reasons = new Map<string, string | null | undefined>();
   const write = async (pairs: readonly Pair[]): Promise<void> => {
@@ -58,13 +75,10 @@ export async function settleKeys(
   try {
     const { pairs, different } = await whenListed([here, there], signal, async () => {
       const found = compare();
-      for (const pair of found.different) {
-        const isSpared = pair.original === undefined && !mayDelete;
-        reasons.set(
-          pair.name,
-          obstacleOf(pair) ?? (isSpared ? "it would be deleted, which needs --delete" : null),
-        );
-      }
+      await ledger.load(signal);
+      await inParallel(found.different, async (pair) =>
+        reasons.set(pair.name, obstacleOf(pair) ?? (await whySpared(pair))),
+      );
       if (!isDryRun) await write(found.different.filter(({ name }) => !reasons.get(name)));
       return found;
     });
@@ -72,7 +86,7 @@ export async function settleKeys(
     if (!isDryRun && different.length > 0)
       for (const { name } of (await whenListed([here, there], signal, async () => compare())).different)
         reasons.set(name, reasons.get(name) ?? "it has changed meanwhile");
-    const flow = keep === "here" ? "keys out" : "keys in";
+    const flow = `keys ${direction}`;
     return {
       steps: different.map(({ name: id, original, present }): Step => {
         const why = reasons.get(id);

@@ -51,8 +51,11 @@ export interface Put<Value> {
 export type Refusal = string | null;
 
 export interface Listener<Value> {
-  /** A complete list. It says what exists, but not why something is missing. */
-  listed(entries: readonly Entry<Value>[]): void;
+  /**
+   * A complete list. It says what exists, but not why something is missing. `isContinued`: the side knows that it has lost
+   * no data since its last list, even if it has failed in between.
+   */
+  listed(entries: readonly Entry<Value>[], isContinued?: boolean): void;
   /** Changes that the side vouches for. Without any, it confirms that the list is current. */
   changed(entries: readonly Entry<Value>[], removedIds: readonly string[]): void;
   /** The list may be out of date from now on. */

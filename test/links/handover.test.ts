@@ -99,6 +99,38 @@ test("a key that only this cluster has stops a reversal, and `links settle` dele
   expect(await here.all()).toEqual({ "config/try2": "1" });
 });
 
+test("`links settle --prefix` undoes no change that the link has yet to copy (long)", async () => {
+  const { here, there, context, settings, reaches, links } = await move({
+    "config/a": "1",
+    "config/b": "1",
+    "config/lost": "1",
+  });
+  const link = startLink(context, settings);
+  await reaches("in sync");
+  await here.put("config/b", "mine");
+  await reaches("incomplete");
+  // The link stores its ledger before it copies this key.
+  await there.put("config/a", "copied");
+  await expect.poll(here.all).toMatchObject({ "config/a": "copied" });
+  await link.stop();
+  await Promise.all([there.put("config/a", "2"), there.put("config/new", "2"), there.delete("config/lost")]);
+  expect((await links("settle", "config/", "--prefix", "--keep", "here", "--delete")).status).toBe(4);
+  expect(await there.all()).toEqual({
+    "config/a": "2",
+    "config/b": "mine",
+    "config/lost": "1",
+    "config/new": "2",
+  });
+});
+
+test("the deletion of the only key arrives", async () => {
+  const { here, there, context, settings, reaches } = await move({ "config/a": "1" });
+  startLink(context, settings);
+  await reaches("in sync");
+  await there.delete("config/a");
+  await expect.poll(here.all).toEqual({});
+});
+
 test("a forced reversal keeps a conflicting value, and a key that was refused", async () => {
   const keys = { "config/a1": "production", "config/a2": "1", "config/a3": "1", "config/z": "1" };
   const { here, there, context, settings, reaches, links } = await move(

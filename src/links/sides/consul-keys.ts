@@ -30,6 +30,9 @@ export class ConsulKeysSide implements KeySide {
   readonly fit = copyOfKey;
   readonly #api: ConsulApi;
   readonly #prefixes: readonly string[];
+  /** By prefix. A deletion raises it. Older data has a lower one. */
+  readonly #indexes = new Map<string, number>();
+  #hasIndexFallen = false;
 
   constructor(remote: Remote, { prefixes, isHome }: { prefixes: readonly string[]; isHome: boolean }) {
     this.name = isHome ? "rollcall keys" : "consul keys";
@@ -51,7 +54,12 @@ export class ConsulKeysSide implements KeySide {
             unreadableKey(`${prefix}(hidden keys)`, "the link's token may not read all keys of this prefix"),
           );
         lists.set(prefix, keys);
-        if (lists.size === this.#prefixes.length) listener.listed([...lists.values()].flat());
+        const index = Number(response.headers["x-consul-index"]) || 0;
+        this.#hasIndexFallen ||= index < (this.#indexes.get(prefix) ?? 0);
+        this.#indexes.set(prefix, index);
+        if (lists.size < this.#prefixes.length) return;
+        listener.listed([...lists.values()].flat(), !this.#hasIndexFallen);
+        this.#hasIndexFallen = false;
       });
     await untilFirstEnds(
       signal,

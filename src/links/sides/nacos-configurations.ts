@@ -46,6 +46,8 @@ type Configuration = z.output<typeof configuration>;
 const nacosTypes = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
 /** A listener hears only of contents, and the count misses a deletion beside an addition. The names show the rest. */
 const namesEveryMs = 30_000;
+/** Nacos has no revision that would show older data. But it needs longer than this to restart. */
+const restartMsMin = 5_000;
 const listenMs = 30_000;
 /** For one request, as in Nacos' own clients. */
 const listenedMax = 3_000;
@@ -68,6 +70,9 @@ export class NacosConfigurationsSide implements KeySide {
   readonly #changed = new Set<string>();
   /** Of the configurations that were read, as Nacos states them. For an encrypted one, it is not that of the content. */
   readonly #md5s = new Map<string, string>();
+  #polledAt = Number.NEGATIVE_INFINITY;
+  /** Since the last list, for so long that Nacos may have been restarted with other data. */
+  #wasSilent = false;
   readonly #hasWritten = new Bell();
 
   constructor(remote: Remote, settings: Settings) {
@@ -97,7 +102,8 @@ export class NacosConfigurationsSide implements KeySide {
         }
       }
       if (await this.#readChanged(entries, signal)) namesDueAt = -Infinity;
-      listener.listed([...entries.values()]);
+      listener.listed([...entries.values()], this.isHome || !this.#wasSilent);
+      this.#wasSilent = false;
 
       // Nacos' listener may lag behind its database, and then reports the same change at once.
       await sleep(clock, pollMs, signal);
@@ -156,6 +162,8 @@ export class NacosConfigurationsSide implements KeySide {
       const listed = new Map(page.pageItems.map((one) => [`${one.groupName}/${one.dataId}`, one.md5]));
       for (const [id, md5] of this.#md5s) if (listed.get(id) !== md5) this.#changed.add(id);
     }
+    this.#wasSilent ||= clock.now() - this.#polledAt > this.#settings.pollMs + restartMsMin;
+    this.#polledAt = clock.now();
     return page.totalCount;
   }
 

@@ -41,6 +41,8 @@ interface Node {
 
 interface Stat {
   readonly modifiedZxid: bigint;
+  /** When a child was last created or deleted. */
+  readonly childZxid: bigint;
   readonly version: number;
   readonly aclVersion: number;
   /** 0 for a persistent node. */
@@ -72,6 +74,8 @@ export class ZooKeeperSide implements KeySide {
   readonly #owners = new Map<bigint, Owner>();
   /** The session that has its node below `linkSessionsPath`. */
   #markedSession = 0n;
+  /** What `follow` has read last. `childZxids`: of each node that has children. */
+  #known = { session: 0n, childZxids: new Map<string, bigint>() };
   /** This link's copies in Rollcall, by parent. Rollcall leaves a drained one out of the children of its parent. */
   readonly #copies = new Map<string, Set<string>>();
   /** Makes `follow` read a node again. */
@@ -119,7 +123,11 @@ export class ZooKeeperSide implements KeySide {
         .map(([path, node]) => this.#entryOf(path, node));
       for (const { id, owner } of entries) this.#noteCopy(id, owner === "this link");
       if (isListed) listener.changed(entries, gone);
-      else listener.listed(entries);
+      else listener.listed(entries, this.#isContinued(connection, found));
+      if (!isListed) this.#known = { session: connection.sessionId, childZxids: new Map() };
+      for (const path of gone) this.#known.childZxids.delete(path);
+      for (const [path, { stat, children }] of found)
+        if (stat !== null && children.length > 0) this.#known.childZxids.set(path, stat.childZxid);
       for (const path of [...paths, ...gone]) withAcl.delete(path);
       for (const [path, { isProtected }] of found) if (isProtected) withAcl.add(path);
       do {
@@ -130,6 +138,15 @@ export class ZooKeeperSide implements KeySide {
       } while (changed.size === 0 && end === null);
       if (end !== null) throw end as Error;
     }
+  }
+
+  /** A backup of ZooKeeper has the sessions too. But then the parent of a lost node shows an earlier change than before. */
+  #isContinued({ sessionId }: Connection, found: ReadonlyMap<string, Node>): boolean {
+    const { session, childZxids } = this.#known;
+    const isOlder = ([path, zxid]: [string, bigint]): boolean =>
+      (found.get(path)?.stat?.childZxid ?? zxid) < zxid;
+    const hasLostRoot = this.#settings.prefixes.some((path) => childZxids.has(path) && !found.has(path));
+    return sessionId === session && (this.isHome || !(hasLostRoot || childZxids.entries().some(isOlder)));
   }
 
   async missingRights(): Promise<readonly string[]> {
@@ -493,9 +510,16 @@ function writeCreate(
 function readStat(body: JuteReader): Stat {
   const [, modifiedZxid] = [body.long(), body.long(), body.long(), body.long()];
   const [version, childChanges, aclVersion] = [body.int(), body.int(), body.int()];
-  const [session, , children] = [body.long(), body.int(), body.int()];
+  const [session, , children, childZxid] = [body.long(), body.int(), body.int(), body.long()];
   // `cversion` counts creations and deletions, and wraps around.
-  return { modifiedZxid, version, aclVersion, session, nextNumber: (childChanges + children) >>> 1 };
+  return {
+    modifiedZxid,
+    childZxid,
+    version,
+    aclVersion,
+    session,
+    nextNumber: (childChanges + children) >>> 1,
+  };
 }
 
 function refusalFor(error: number): Refusal {
