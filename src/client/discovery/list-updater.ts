@@ -100,6 +100,7 @@ export class ListUpdater {
     const { signal } = this.#stop;
     const list: WatchedList = {
       ...this.#service,
+      isKnown: () => this.#known !== null,
       received: (watched) => this.#received(watched),
       interrupted: (error) => this.#interrupted(error),
       read: () => this.#read(0),

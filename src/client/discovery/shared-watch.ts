@@ -16,6 +16,8 @@ import { watch, type Watched } from "./watch.ts";
 export interface WatchedList {
   readonly namespace: string | undefined;
   readonly name: string;
+  /** Whether a member has ever given the list. */
+  isKnown(): boolean;
   /** Gets the changes of its service, and all snapshots and syncs. They can be older than the list. */
   received(watched: Watched): void;
   /** The list has no stream for now. Never rejects. */
@@ -189,6 +191,11 @@ class SharedWatch {
       if (failure === null) this.#outage = null;
       else if (!failure.retryable) one.leave("listRefused");
       else {
+        // Until a restarted member finds a leader, it refuses only empty services, and each costs a whole timeout.
+        if (failure.code === "unavailable") {
+          const waiting = this.#unserved.filter((other) => other !== one && !other.list.isKnown());
+          await Promise.all(waiting.map(({ list }) => list.read()));
+        }
         // The others would probably fail too. They go first the next time.
         if (this.#followers.delete(one)) this.#followers.add(one);
         return false;

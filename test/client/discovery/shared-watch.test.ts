@@ -75,6 +75,18 @@ test("while streams break, the lists are read one at a time, and one that fails 
   expect(fake.openWatches).toHaveLength(1);
 });
 
+test("at a member that has had no leader yet, a first list does not wait for each empty service in turn", async () => {
+  const clock = new HandClock();
+  const { fake, registry } = await start(1, { timeoutMs: 1_000 }, { clock, random: () => 0.5 });
+  const unsure = { status: 503, body: { code: "unavailable", retryable: true } };
+  fake.put("web", "a");
+  fake.misbehave = ({ path }) => (path.includes("web") ? undefined : unsure);
+  for (const name of names(20)) registry.service(name);
+  const web = registry.service("web");
+  await expect.poll(() => clock.advance(100).then(() => ids(web))).toBe("a");
+  expect(fake.received.filter(({ path }) => path === "/v1/watch").length).toBeLessThan(20);
+});
+
 test.each([1, 2, 3])(
   "lists that come and go between changes and restarts end up right, seed %i",
   async (seed) => {
