@@ -101,6 +101,13 @@ export class Api {
     return response.body;
   }
 
+  /** Like `writeOnce`, but it waits for the end of an election or an overload. */
+  async postOncePatiently<T>(path: string, body: unknown): Promise<T> {
+    const send = (call: Call, retries: RetryPolicy) =>
+      this.#cluster.call<T>(call, { ...retries, isOnce: true });
+    return (await this.#ask({ method: "POST", path, body }, send, true)).body;
+  }
+
   /** Streams the body of a long response. The timeout is for its beginning only. */
   async download(
     path: string,
@@ -121,9 +128,9 @@ export class Api {
   async #ask<T>(
     call: Call,
     send: (call: Call, retries: RetryPolicy) => Promise<Answer<T>>,
-  ): Promise<Answer<T>> {
     // An election or an overload ends soon. But what keeps the cluster from a change is for its operator to solve.
-    const isPatient = call.method === "GET" || call.idempotencyKey !== undefined;
+    isPatient = call.method === "GET" || call.idempotencyKey !== undefined,
+  ): Promise<Answer<T>> {
     /** The last failure of each member. */
     const failures = new Map<string | null, RegistryError>();
     const goesOn = (failure: RegistryError): boolean => {

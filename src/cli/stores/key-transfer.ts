@@ -107,7 +107,11 @@ async function send(
   const all: Result[] = [];
   try {
     for (const batch of batchesOf(keys)) {
-      const { results } = await api.write<Json<"keyImport">>("POST", path, { keys: batch });
+      // The endpoint ignores idempotency keys, so a repeat could replace a value that a program has written since.
+      const { results } =
+        overwrite && !dryRun
+          ? await api.postOncePatiently<Json<"keyImport">>(path, { keys: batch })
+          : await api.write<Json<"keyImport">>("POST", path, { keys: batch });
       all.push(...batch.map(({ key }, i) => ({ key, ...results[i]! })));
       progress.report(`${all.length} of ${keys.length}`);
     }
@@ -116,7 +120,7 @@ async function send(
     if (!dryRun)
       throw withResult(
         error,
-        `The import stopped after ${all.length} of ${counted(keys.length, "key")}. It is safe to run it again.`,
+        `The import stopped after ${all.length} of ${counted(keys.length, "key")}. ${overwrite ? "Another run also replaces values that were written since." : "It is safe to run it again."}`,
       );
     const isUnknown = error instanceof CommandFailure && error.exitCode === exitCodes.unknown;
     const silence = new CommandFailure(exitCodes.unavailable, "No member checked the keys in time.");

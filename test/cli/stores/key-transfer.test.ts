@@ -172,6 +172,18 @@ test("a key that a program writes during the import stays, and is reported", asy
   expect([await value("etcd", "a"), await value("etcd", "b")]).toEqual(["theirs", "1"]);
 });
 
+test.each([
+  ["stops if a write may have taken effect", "commit_timeout", "unknown", "old"],
+  ["repeats a write that was certainly refused", "unavailable", "not_applied", "new"],
+] as const)("an import that overwrites %s", async (_, code, outcome, expected) => {
+  const { load, value, member } = await cluster();
+  await load("etcd", [entry("a", "old")]);
+  member.refusals.push(new RollcallError(code, "Not now.", { outcome }));
+  const { noted } = await load("etcd", [entry("a", "new")], "--if-present", "overwrite");
+  expect(noted.includes("may have taken effect")).toBe(outcome === "unknown");
+  expect(await value("etcd", "a")).toBe(expected);
+});
+
 test("an import that stops halfway says so, and the next one completes it", async () => {
   const { load, member } = await cluster();
   const stop = member.onEvents(() => member.refusals.push(new RollcallError("storage_full", "Full.")));
