@@ -6,7 +6,7 @@
 import type { Json } from "../api/types.ts";
 import { hostAndPort } from "../base/lib/host-and-port.ts";
 import { linkMarks } from "../base/lib/link-marks.ts";
-import { queryString, servicesPath } from "../client/cluster/paths.ts";
+import { exactServicesPath, queryString } from "../client/cluster/paths.ts";
 import { RegistryError } from "../client/errors.ts";
 import { clock } from "../client/lib/clock.ts";
 import { inParallel } from "../client/lib/in-parallel.ts";
@@ -44,7 +44,7 @@ export class Drains {
     const places = new Set<string>();
     let cursor: string | undefined;
     do {
-      const [path, query] = [servicesPath(namespace), queryString({ consistency, cursor })];
+      const [path, query] = [exactServicesPath(namespace), queryString({ consistency, cursor })];
       const { body } = await this.#registry.call<Json<"services">>({ method: "GET", path, query, signal });
       const lists = await inParallel(
         body.services.filter(({ instances }) => instances.draining > 0),

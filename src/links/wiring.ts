@@ -1,5 +1,6 @@
 /** Which sides and flows a link has, for each kind of registry. */
 
+import { namedNamespace } from "../client/cluster/paths.ts";
 import { clock } from "../client/lib/clock.ts";
 import type { KeysDirection } from "../api/diagnosis/links.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";
@@ -130,7 +131,10 @@ export class Wiring {
 
   #moveInstances(side: Target<LinkedInstance>): void {
     const { direction, namespace, url } = this.#record.settings;
-    const [home, old] = [this.#home(namespace), this.#follow<LinkedInstance, typeof side>(side)];
+    const [home, old] = [
+      this.#home(namedNamespace(namespace)),
+      this.#follow<LinkedInstance, typeof side>(side),
+    ];
     this.old.instances = old;
     // A flow that is switched off still removes the copies that it wrote before.
     this.#copyInstances("instances in", old, home, (entry) => {
@@ -210,7 +214,7 @@ export class Wiring {
   #kubernetes(): void {
     const { mark, hasExported, settings } = this.#record;
     const { direction, namespace, selector, exports } = settings;
-    const home = this.#home(namespace);
+    const home = this.#home(namedNamespace(namespace));
     const imports = this.#follow<LinkedInstance, KubernetesImport>(
       new KubernetesImport(this.#remote, selector),
     );
@@ -237,7 +241,7 @@ export class Wiring {
     const { address } = this.#remote;
     const registry = regionClient(name, this.#remote);
     const followed = address.path || namespace;
-    const side = new RollcallSide({ name, registry, namespace: followed, link: null });
+    const side = new RollcallSide({ name, registry, namespace: namedNamespace(followed), link: null });
     const region = this.#follow<LinkedInstance, typeof side>(side);
     const copied = this.#home(regionNamespace(namespace, regionName));
     const minimums = new Map(Object.entries(failover));
@@ -247,6 +251,7 @@ export class Wiring {
       if (isOfRegion || !this.#isSelected(value.service)) return null;
       return { ...value, failoverRank: minimums.has(value.service) ? rank : undefined };
     });
+    // Never the token's namespace, which may be the one with the copies of the region.
     const local = this.#home(namespace);
     const gate = new Failover(
       { region: regionName, rank, minimums },
@@ -285,9 +290,10 @@ export class Wiring {
     this.#flows.push({ flow });
   }
 
-  #home(namespace: string): Writable<LinkedInstance> {
+  #home(namespace: string | undefined): Writable<LinkedInstance> {
     const { name: link, registry } = this.#context;
-    const name = namespace === this.#record.settings.namespace ? "rollcall" : `rollcall ${namespace}`;
+    const isOwn = namespace === undefined || namespace === this.#record.settings.namespace;
+    const name = isOwn ? "rollcall" : `rollcall ${namespace}`;
     return this.#follow<LinkedInstance, RollcallSide>(new RollcallSide({ name, registry, namespace, link }));
   }
 

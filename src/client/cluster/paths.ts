@@ -22,7 +22,7 @@ export function exactInstancePath(name: GivenName): string {
   return `${exactInstancesPath(name.namespace, name.service)}/${encodeURIComponent(name.id)}`;
 }
 
-function exactServicesPath(namespace: string | undefined): string {
+export function exactServicesPath(namespace: string | undefined): string {
   return namespace === undefined
     ? "/v1/services"
     : `/v1/namespaces/${encodeURIComponent(namespace)}/services`;

@@ -5,7 +5,7 @@ import type { Json } from "../../api/types.ts";
 import { clock, sleep } from "../../client/lib/clock.ts";
 import { behindMsMax } from "../../client/cluster/cluster-client.ts";
 import { RegistryError } from "../../client/errors.ts";
-import { namedNamespace, servicesPath } from "../../client/cluster/paths.ts";
+import { exactServicesPath } from "../../client/cluster/paths.ts";
 import { Registry } from "../../client/registry.ts";
 import type { Instance } from "../../client/types.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
@@ -30,7 +30,8 @@ import { untilFirstEnds } from "../tasks.ts";
 export interface RollcallSettings {
   readonly name: string;
   readonly registry: Registry;
-  readonly namespace: string;
+  /** Undefined: that of the token. */
+  readonly namespace: string | undefined;
   /** The name of the link; null in another region, where it has no copies. */
   readonly link: string | null;
 }
@@ -69,12 +70,13 @@ export class RollcallSide implements Target<LinkedInstance> {
     // The list must not be older than the writes of the link that worked before.
     const consistency = this.isHome ? "linearizable" : "local";
     const query = `?limit=1&consistency=${consistency}`;
-    const { source } = await registry.call({ method: "GET", path: servicesPath(namespace), query, signal });
+    const path = exactServicesPath(namespace);
+    const { source } = await registry.call({ method: "GET", path, query, signal });
     let heardAt = clock.now();
     const watch = async (over: AbortSignal): Promise<void> => {
       let isCaughtUp = false;
       const entries = new Map<string, InstanceEntry>();
-      for await (const event of registry.watch({ namespace: namedNamespace(namespace), signal: over })) {
+      for await (const event of registry.watch({ namespace, signal: over })) {
         if (event.type === "sync" && event.staleMs > behindMsMax) continue;
         heardAt = clock.now();
         const instances = event.type === "snapshot" ? Object.values(event.services).flat() : [];
