@@ -17,7 +17,7 @@ import { inParallel } from "../client/lib/in-parallel.ts";
 import type { KnownValues } from "./key-reconciler.ts";
 import { digestWithExtras, type KeyEntry } from "./keys.ts";
 import { digestOf } from "./side.ts";
-import { createPermanently, readRecord, storePermanently } from "./record.ts";
+import { createPermanently, readRecord, storeForced, storePermanently } from "./record.ts";
 
 /**
  * Each page is an instance, and holds the digests that begin with one character: about 11,000 of them. All 64 pages
@@ -37,6 +37,34 @@ export function secretOf(link: string): InstanceName & { readonly namespace: str
 /** Throws the error, unless it says that the secret does not exist, or that the members cannot store one yet. */
 export function unlessNoSecret(error: unknown): void {
   if (!(error instanceof RegistryError && (error.status === 404 || error.status === 403))) throw error;
+}
+
+async function pagesOf(registry: Registry, link: string, signal: AbortSignal) {
+  const [path, query] = [
+    instancesPath(linksNamespace, ledgerService(link)),
+    "?consistency=linearizable&status=any",
+  ];
+  return (await registry.call<ServiceList>({ method: "GET", path, query, signal })).body.instances;
+}
+
+function isInexact({ metadata }: ServiceList["instances"][number]): boolean {
+  return metadata["exact"] !== exactPage.exact;
+}
+
+/**
+ * The command of an earlier release does not say that it has forced a reversal. So a reversal counts as forced unless a link
+ * has written its ledger since. Call this before the process changes the record.
+ */
+export async function doubtEarlierReversal(
+  registry: Registry,
+  link: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const record = await readRecord(registry, link, signal);
+  if (record?.keysDirection !== "out" || record.wasForced) return;
+  const pages = await pagesOf(registry, link, signal);
+  if (pages.some(isInexact) && pages.every(({ revision }) => revision < record.revision))
+    await storeForced(registry, link, signal);
 }
 
 export class Ledger {
@@ -93,17 +121,12 @@ export class Ledger {
 
   async load(signal: AbortSignal): Promise<void> {
     await this.#loadSecret(signal);
-    const { body } = await this.#registry.call<ServiceList>({
-      method: "GET",
-      path: instancesPath(linksNamespace, ledgerService(this.#link)),
-      query: "?consistency=linearizable&status=any",
-      signal,
-    });
-    const inexact = body.instances.filter(({ metadata }) => metadata["exact"] !== exactPage.exact);
+    const all = await pagesOf(this.#registry, this.#link, signal);
+    const inexact = all.filter(isInexact);
     for (const { id } of inexact) this.#outdated.add(id);
     // After a forced reversal, a value that was never copied would pass for a copy.
     const isForced = inexact.length > 0 && (await readRecord(this.#registry, this.#link, signal))?.wasForced;
-    const pages = body.instances.filter((page) => !isForced || !inexact.includes(page));
+    const pages = all.filter((page) => !isForced || !inexact.includes(page));
     const text = pages.flatMap(({ tags }) => tags).join("");
     this.#stored = new Set(text.match(new RegExp(`.{${digestChars}}`, "g")));
   }

@@ -20,6 +20,7 @@ import {
 } from "../api/diagnosis/links.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
 import type { LinkSample } from "./metrics.ts";
+import { doubtEarlierReversal } from "./ledger.ts";
 import { LinkError, reasonOf } from "./link-error.ts";
 import {
   createRecord,
@@ -72,6 +73,7 @@ export class LinkProcess {
           (await readRecord(registry, name, signal))?.settings,
           signal,
         );
+        await doubtEarlierReversal(registry, name, signal);
         await createRecord(registry, name, await recordFor(registry, name, this.#settings, signal), signal);
         // Another process may have created it first.
         return recordFor(registry, name, this.#settings, signal);

@@ -26,7 +26,7 @@ export interface LinkRecord {
 
 export interface StoredRecord extends LinkRecord {
   readonly revision: number;
-  /** Whether the last reversal skipped the comparison. */
+  /** Whether the last reversal may have skipped the comparison. */
   readonly wasForced: boolean;
   /** `HOST:PORT` of the other registry. Empty until a process has read it. See `known-registry.ts`. */
   readonly hosts: readonly string[];
@@ -187,6 +187,10 @@ export function storeHosts(
   signal: AbortSignal,
 ): Promise<void> {
   return patch(registry, name, { hosts: hosts.join(",") }, signal);
+}
+
+export function storeForced(registry: Registry, name: string, signal: AbortSignal): Promise<void> {
+  return patch(registry, name, { wasForced: "true" }, signal);
 }
 
 function settingsFields({ settings, hasExported }: LinkRecord): Record<string, string> {

@@ -20,6 +20,8 @@ export interface Settlement {
   readonly arePrefixes: boolean;
   /** Whether a key that the kept side lacks is deleted. */
   readonly mayDelete: boolean;
+  /** Whether a prefix may also delete over half of the copied keys. */
+  readonly mayDeleteMost: boolean;
   readonly isDryRun: boolean;
 }
 
@@ -27,7 +29,7 @@ export interface Settlement {
 export async function settleKeys(
   context: LinkContext,
   record: LinkRecord,
-  { keep, names, arePrefixes, mayDelete, isDryRun }: Settlement,
+  { keep, names, arePrefixes, mayDelete, mayDeleteMost, isDryRun }: Settlement,
   signal: AbortSignal,
 ): Promise<{ readonly steps: readonly Step[]; readonly unknown: readonly string[] }> {
   const { kind } = parseAddress(record.settings.url);
@@ -41,12 +43,13 @@ export async function settleKeys(
   const compare = () => {
     const [originals, entries] = [source.listing.entries!, target.listing.entries!];
     const folders = foldersIn(entries);
-    const pairs = [...pairsOf(originals, entries, wiring.isCopiedKey)]
+    const all = [...pairsOf(originals, entries, wiring.isCopiedKey)];
+    const pairs = all
       .filter(({ name }) => names.some((given) => covers(given, name)))
       .sort((left, right) => compareText(left.name, right.name));
     const differs = ({ name, original, present }: Pair): boolean =>
       !areEqual(original, present) && (original !== undefined || mayDelete || !folders.has(name));
-    return { pairs, different: pairs.filter(differs) };
+    return { total: all.length, pairs, different: pairs.filter(differs) };
   };
   const direction = keep === "here" ? "out" : "in";
   const ledger = new Ledger(context.registry, context.name, record.keysDirection);
@@ -79,6 +82,11 @@ export async function settleKeys(
       await inParallel(found.different, async (pair) =>
         reasons.set(pair.name, obstacleOf(pair) ?? (await whySpared(pair))),
       );
+      const deleted = found.different.filter(({ name, original }) => !original && !reasons.get(name));
+      // A side that has lost its data, and one wrong word, must not cost the last copies.
+      if (arePrefixes && !mayDeleteMost && deleted.length > found.total / 2)
+        for (const { name } of deleted)
+          reasons.set(name, "over half of all keys would be deleted, which needs --yes");
       if (!isDryRun) await write(found.different.filter(({ name }) => !reasons.get(name)));
       return found;
     });

@@ -93,7 +93,8 @@ test("a key that only this cluster has stops a reversal, and `links settle` dele
     await settle("config/typo"),
     await settle("", "--prefix", "--delete"),
   ]).toEqual([4, 3, 2]);
-  expect(await settle("config/try", "--delete", "--dry-run")).toBe(0);
+  expect(await settle("config/", "--prefix", "--delete")).toBe(4);
+  expect(await settle("config/", "--prefix", "--delete", "--yes", "--dry-run")).toBe(0);
   expect(await here.all()).toHaveProperty(["config/try"]);
   expect([await settle("config/try", "--delete"), await settle("config/try", "--delete")]).toEqual([0, 0]);
   expect(await here.all()).toEqual({ "config/try2": "1" });
@@ -148,17 +149,42 @@ test("a forced reversal keeps a conflicting value, and a key that was refused", 
   await expect.poll(there.all).toEqual({ ...keys, "config/a2": "2" });
 });
 
-test("after a forced reversal, the ledger of an earlier release proves no copy", async () => {
-  const { there, context, settings, reaches } = await move(
-    { "config/a": "production" },
-    { "config/a": "trial" },
-  );
+test.for([true, false])(
+  "after a forced reversal, the ledger of an earlier release proves no copy. The command has said so: %s",
+  async (isSaid) => {
+    const { there, context, settings, reaches } = await move(
+      { "config/a": "production" },
+      { "config/a": "trial" },
+    );
+    const { registry } = context;
+    const digest = digestOf("config/a", "0", hash("sha256", "production"));
+    await createRecord(
+      registry,
+      "old",
+      { settings, mark: "old@c-test", keysDirection: "in", hasExported: false },
+      signal,
+    );
+    await storePermanently(
+      registry,
+      { service: "old:ledger", id: `page-${digest[0]}` },
+      { tags: [digest] },
+      { signal },
+    );
+    await storeKeysDirection(registry, "old", "out", signal, isSaid);
+    startLink(context, settings);
+    await reaches("incomplete");
+    expect(await there.all()).toEqual({ "config/a": "production" });
+  },
+);
+
+test("a reversed link goes on from the ledger that an earlier release has written since", async () => {
+  const { there, context, settings } = await move({ "config/a": "1" }, { "config/a": "2" });
   const { registry } = context;
-  const digest = digestOf("config/a", "0", hash("sha256", "production"));
+  const digest = digestOf("config/a", "0", hash("sha256", "1"));
   await createRecord(
     registry,
     "old",
-    { settings, mark: "old@c-test", keysDirection: "in", hasExported: false },
+    { settings, mark: "old@c-test", keysDirection: "out", hasExported: false },
     signal,
   );
   await storePermanently(
@@ -167,10 +193,8 @@ test("after a forced reversal, the ledger of an earlier release proves no copy",
     { tags: [digest] },
     { signal },
   );
-  await storeKeysDirection(registry, "old", "out", signal, true);
   startLink(context, settings);
-  await reaches("incomplete");
-  expect(await there.all()).toEqual({ "config/a": "production" });
+  await expect.poll(there.all).toEqual({ "config/a": "2" });
 });
 
 test("a value that is too large for a transaction of Consul is copied", async () => {

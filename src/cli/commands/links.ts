@@ -127,6 +127,7 @@ export function define(link: Command): void {
     )
     .option("--prefix", "takes each key as a prefix")
     .option("--delete", "also deletes the keys that the right side lacks")
+    .option("--yes", "with --prefix and --delete: deletes even over half of all keys")
     .option("--dry-run", "lists what would change, and writes nothing")
     .action(async (name: string, keys: string[], options: SettleOptions) =>
       (await processes()).settle(contextOf(settle), name, keys, options),

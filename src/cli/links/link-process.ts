@@ -57,6 +57,7 @@ export interface RemoveOptions extends CredentialOptions {
 export interface SettleOptions extends CredentialOptions, Pick<Settlement, "keep"> {
   readonly prefix?: true;
   readonly delete?: true;
+  readonly yes?: true;
   readonly dryRun?: true;
 }
 
@@ -133,7 +134,7 @@ export async function settle(
   const credentials = await credentialsOf(options, (await existingLink(context.api, name)).url);
   await withLink(context, name, async (link, signal) => {
     const record = await recordWithKeys(link.registry, name, signal);
-    const settlement = { keep, names, arePrefixes, mayDelete, isDryRun };
+    const settlement = { keep, names, arePrefixes, mayDelete, mayDeleteMost: options.yes === true, isDryRun };
     const { steps, unknown } = await settleKeys({ ...link, credentials }, record, settlement, signal).catch(
       (error: unknown) => {
         signal.throwIfAborted();

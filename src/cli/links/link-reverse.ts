@@ -61,6 +61,10 @@ async function check(api: Api, link: Link, direction: KeysDirection, options: Re
       exitCodes.conflict,
       `The persistent keys of both sides are not known to be equal. ${doubt} See more: ${rollcall} links status ${link.name}`,
     );
+  if (!link.report?.comparesBothWays)
+    note(
+      "warning: The link's process is of an earlier release. It has not looked for keys that only the new source has, and will copy them.",
+    );
   if (uncopied === null) return;
   // Scripts that give no direction may move one prefix at a time, and know nothing of --partial.
   if (options.direction === undefined) return note(`warning: ${uncopied}`);
