@@ -161,10 +161,30 @@ test("a snapshot that loses its log file on a full disk stays open, and is writt
   await again.close();
 });
 
-test("a snapshot that loses its log file while a full disk keeps it closed counts as failed", async () => {
+test.each(["goes on", "restarts"])(
+  "a snapshot that loses its log file while a full disk keeps it closed has its records if the member %s",
+  async (next) => {
+    const { storage, records, retry, cleanUp } = await aFullSnapshot();
+    expect(await retry()).toBe("full");
+    cleanUp();
+    expect(await retry()).toBe("full");
+    cleanUp();
+    fs.rmSync(join(root, "ballast"));
+    if (next === "goes on") await retry();
+    await storage.close();
+    const again = await openMemberStorage({ dir, memberId: "n1" });
+    const written = next === "goes on" ? records : records.slice(0, 1);
+    expect(contentsOf(again.recovered!.snapshot.records)).toEqual(contentsOf(written));
+    expect(fs.globSync("state.*/*.link", { cwd: dir })).toEqual([]);
+    await again.close();
+  },
+);
+
+test("a closed snapshot that loses its log file and the link to it counts as failed", async () => {
   const { storage, retry, cleanUp } = await aFullSnapshot();
   expect(await retry()).toBe("full");
   cleanUp();
+  execFileSync("find", [dir, "-name", "*.link", "-delete"]);
   fs.rmSync(join(root, "ballast"));
   expect(await retry()).toBe("failed");
   await storage.close();

@@ -13,6 +13,7 @@ import { makeDurableFolder, syncPath } from "../disk/durable-path.ts";
 import { type DiskDone, DiskError } from "../disk/disk.ts";
 import { removeDamagedTables } from "./damaged-tables.ts";
 import { LevelFiles } from "./level-files.ts";
+import { linkLogs, removeLogLinks, restoreLogs } from "./log-links.ts";
 import type {
   ReadDone,
   RecordBatch,
@@ -115,6 +116,7 @@ class LevelStore implements RecordStore {
   readonly #database: Database;
   /** The newest of LevelDB's log files whose name is durable. */
   #newestLog = "";
+  #hasFailed = false;
   /** Bytes of large records that may be written before the next compaction. Infinity while one runs. */
   #bytesToCompaction: number = compaction.afterBytesMin;
 
@@ -125,7 +127,10 @@ class LevelStore implements RecordStore {
   }
 
   write({ puts, deletes }: RecordBatch, sync: boolean, done: DiskDone): void {
-    finish("writing the state snapshot", this.#write(puts, deletes, sync), done);
+    finish("writing the state snapshot", this.#write(puts, deletes, sync), (error) => {
+      this.#hasFailed ||= error !== null;
+      done(error);
+    });
   }
 
   view(): RecordView {
@@ -133,7 +138,13 @@ class LevelStore implements RecordStore {
   }
 
   close(done: DiskDone): void {
-    finish("closing the state snapshot", this.#database.close(), done);
+    finish("closing the state snapshot", this.#close(), done);
+  }
+
+  async #close(): Promise<void> {
+    // Some file systems have no hard links. There a deleted log file is found when the store is open again.
+    if (this.#hasFailed) await linkLogs(this.#folder).catch(() => {});
+    await this.#database.close();
   }
 
   /** Hands the batch over in parts, so that it does not block the event loop, and still writes it as one. */
@@ -234,6 +245,7 @@ class LevelView implements RecordView {
 async function storeIn(folder: string): Promise<RecordStore> {
   await makeDurableFolder(folder);
   const damaged = await removeDamagedTables(folder);
+  await restoreLogs(folder);
   const options = { keyEncoding: "utf8", valueEncoding: "view", cacheSize: cacheBytes } as const;
   const database: Database = new Level(folder, options);
   try {
@@ -242,6 +254,8 @@ async function storeIn(folder: string): Promise<RecordStore> {
     if (damaged.length === 0) throw error;
     throw new Error(`damaged files: ${damaged.join(", ")}`, { cause: error });
   }
+  // A link that stays only takes space.
+  await removeLogLinks(folder).catch(() => {});
   return new LevelStore(folder, database);
 }
 

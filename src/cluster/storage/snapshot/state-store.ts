@@ -104,7 +104,7 @@ export class SnapshotStore implements StateStore {
     yield* wait((done) => this.#store.close(() => done(null)));
     this.#store = yield* wait<RecordStore>((done) => this.#stores.open(this.#number, done));
     const summary = yield* scanSnapshot(this.#store);
-    // On a full disk the store stays closed for long, and that is when people delete files named *.log.
+    // On a full disk the store stays closed for long, and that is when people delete files.
     if ((summary?.base.last.index ?? 0) < this.#writtenIndex)
       throw new DiskError("failed", `state.${this.#number} has lost a file while it was closed`);
     this.#temporaryFailure = null;
