@@ -22,7 +22,7 @@ import { NacosApi } from "./sides/nacos-api.ts";
 import { namespacesOf, servicesWithOwnSettings } from "./sides/nacos-survey.ts";
 import type { LinkContext } from "./context.ts";
 import { gatewayOf, otherRegistryOf } from "./ends.ts";
-import { Wiring } from "./wiring.ts";
+import { hasDubboKeys, Wiring } from "./wiring.ts";
 
 export async function survey(context: LinkContext, record: LinkRecord, signal: AbortSignal): Promise<Survey> {
   const surveyor = new Surveyor(context, record, signal);
@@ -95,7 +95,7 @@ class Surveyor {
       // In Nacos, the part that is not copied is a beta release.
       if (here === undefined || (kind === "nacos" && value.omitted !== undefined)) return false;
       // After the reversal, a copy there may lag behind its original here.
-      return areEqual(here, there) || isShared(value) || ledger.has(there);
+      return areEqual(here, there) || (hasDubboKeys(kind) && isShared(value)) || ledger.has(there);
     };
     const left = leftIn(wiring, isKept);
     const named = (names: readonly string[]): string[] => names.map((name) => place + name);

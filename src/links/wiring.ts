@@ -30,7 +30,7 @@ import { NacosSide } from "./sides/nacos.ts";
 import { regionClient, RollcallSide } from "./sides/rollcall.ts";
 import { ZooKeeperSide } from "./sides/zookeeper.ts";
 
-function hasDubboKeys(kind: Kind): boolean {
+export function hasDubboKeys(kind: Kind): boolean {
   return kind === "zookeeper" || kind === "nacos";
 }
 

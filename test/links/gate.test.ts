@@ -84,6 +84,14 @@ test("Dubbo's consumers are readers and no locks, and its folders are no persist
   ]);
 });
 
+test("a survey of Consul compares a key whose name looks like a mapping of Dubbo", async () => {
+  const [home, old] = await Promise.all([serveConsul(), serveConsul()]);
+  await old.ask("PUT", "/kv/mapping/users", "new");
+  await home.ask("PUT", "/kv/mapping/users", "outdated");
+  const [url, gateway] = [`consul://127.0.0.1:${old.port}`, `consul://127.0.0.1:${home.port}`];
+  expect((await surveyed(home.url, { url, gateway })).left.uncopied.items).toEqual(["mapping/users"]);
+});
+
 test("a survey of Nacos finds the providers and configurations of every namespace, also without a gateway", async () => {
   const [home, old] = await Promise.all([serve(), serveWith("nacos")]);
   const post = (path: string) => fetch(`http://${old.at}/nacos/v1/${path}`, { method: "POST" });
