@@ -57,7 +57,7 @@ export interface CallerHost {
   readonly tokens: Tokens;
   /** Throws `unavailable` until the member runs. */
   running(): RunningMember;
-  /** Checks the token and the rate limits. Only an unknown token waits. */
+  /** Checks the token and the rate limits. Only an unknown token, or a request beyond its rate limit, waits. */
   callerOf(
     request: IncomingRequest,
     policy: Policy,
@@ -363,6 +363,11 @@ export class AdmittedCaller implements Caller {
     const subscription = this.#host.running().subscriptions.open(this, options);
     this.#slot?.release();
     return subscription;
+  }
+
+  async pauseAfter(thrown: unknown, sinceMs = performance.now()): Promise<void> {
+    if (this.#slot === null) throw thrown;
+    await this.#slot.pauseAfter(thrown, this.name, sinceMs);
   }
 
   follow<Change>(selection: Selection<Change>, sink: Sink<Change>, from?: number): Following {

@@ -172,6 +172,11 @@ export interface Caller extends Identity {
    */
   subscribe(options?: SubscriptionOptions): Subscription;
   /**
+   * After a refusal for load: resolves when the request should try again. Rejects with `thrown` if that is another error,
+   * or if the request may not wait. `sinceMs`: when it was first refused, on the monotonic clock. Default: now.
+   */
+  pauseAfter(thrown: unknown, sinceMs?: number): Promise<void>;
+  /**
    * Resolves when the followers of keys at this member, other than quick sinks, have been given every change. Code that
    * awaits it continues before the next change is applied.
    */

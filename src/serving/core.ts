@@ -137,7 +137,7 @@ export class MemberCore implements ServingCore {
     handle: (caller: Caller) => Promise<void> | void,
   ): Promise<void> {
     this.requests.add(request.address, null);
-    const slot = new Slot(this.overload, request);
+    const slot = new Slot(this.overload, request, this.traits.of(request.protocol).waitsWhenBusy);
     const end = (): void => slot.end(this.metrics);
     if (request.endsWithHandler !== true) request.output.on("close", end);
     try {
@@ -166,7 +166,7 @@ export class MemberCore implements ServingCore {
   ): AdmittedCaller | Promise<AdmittedCaller> {
     const identity = this.#identityOf(request, policy, token);
     if (identity !== null && !isRefusedCertificate(identity, policy))
-      return this.#admit(request, policy, slot, identity);
+      return this.#admitOrWait(request, policy, slot, identity, token);
     return this.#callerAfterCatchUp(request, policy, slot, token);
   }
 
@@ -179,7 +179,26 @@ export class MemberCore implements ServingCore {
     if (!(await this.#mustRun().catchUp.attempt())) throw this.#refused(request, null, cannotJudge());
     const identity = this.#judge(request, policy, token);
     if (request.output.destroyed) throw clientGone();
-    return this.#admit(request, policy, slot, identity);
+    return this.#admitOrWait(request, policy, slot, identity, token);
+  }
+
+  /** A request that has waited for its rate limit starts again, because its token may have ended meanwhile. */
+  #admitOrWait(
+    request: IncomingRequest,
+    policy: Policy,
+    slot: Slot | null,
+    identity: Identity,
+    token?: string,
+  ): AdmittedCaller | Promise<AdmittedCaller> {
+    try {
+      return this.#admit(request, policy, slot, identity);
+    } catch (thrown) {
+      if (slot === null || request.holdsUpRenewals === true) throw thrown;
+      return slot.pauseAfter(thrown, identity.token?.name ?? null).then(async () => {
+        await slot.take(policy.priority);
+        return this.#callerOf(request, policy, slot, token);
+      });
+    }
   }
 
   #admit(request: IncomingRequest, policy: Policy, slot: Slot | null, identity: Identity): AdmittedCaller {
@@ -374,6 +393,7 @@ export class MemberCore implements ServingCore {
     for (const end of this.#atStop ?? []) end();
     this.#atStop = null;
     this.overload.pressure.stop();
+    this.overload.waiting.stop();
     this.#pause.stop();
   }
 

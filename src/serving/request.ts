@@ -40,6 +40,8 @@ export interface IncomingRequest {
   isGone?(): boolean;
   /** A datagram's address may be forged, or belong to a resolver. So datagrams have rate limits of their own. */
   readonly isDatagram?: boolean;
+  /** The client's renewals wait behind it. They are never limited, so it must not wait for a rate limit. */
+  readonly holdsUpRenewals?: boolean;
   /** For protocols that can show a client how much of its rate limit is left. */
   reportRate?(usage: RateUsage): void;
 }
@@ -52,8 +54,6 @@ export interface ServedRequest extends IncomingRequest {
   readonly status: number;
   /** The request ends with its handler, because `output` outlives it. Otherwise it ends when `output` closes. */
   readonly endsWithHandler?: boolean;
-  /** Under overload it waits for a slot, because its protocol cannot refuse a single request. */
-  readonly waitsForSlot?: boolean;
   /** Its token may be in its body. The handler gets a caller without rights, and calls `admit`. */
   readonly hasLateToken?: boolean;
   /** Its handler waits for a starting member by itself, for as long as the client allows. */

@@ -53,7 +53,7 @@ export const gateways = [
     {
       name: "consul",
       title: "Consul",
-      traits: { reportsStaleness: true },
+      traits: { reportsStaleness: true, waitsWhenBusy: true },
       options: {
         consulDatacenter: label({
           fallback: "dc1",
@@ -63,10 +63,18 @@ export const gateways = [
     },
     { usual: 8500 },
   ),
-  withPort({ name: "etcd", title: "etcd", options: {} }, { usual: 2379 }),
-  withPort({ name: "zookeeper", title: "ZooKeeper", options: {} }, { usual: 2181 }),
+  withPort({ name: "etcd", title: "etcd", traits: { waitsWhenBusy: true }, options: {} }, { usual: 2379 }),
   withPort(
-    { name: "nacos", title: "Nacos", traits: { acceptsTemporarySecrets: true }, options: {} },
+    { name: "zookeeper", title: "ZooKeeper", traits: { waitsWhenBusy: true }, options: {} },
+    { usual: 2181 },
+  ),
+  withPort(
+    {
+      name: "nacos",
+      title: "Nacos",
+      traits: { acceptsTemporarySecrets: true, waitsWhenBusy: true },
+      options: {},
+    },
     { usual: 8848, more: "Their gRPC uses this port + 1000. " },
   ),
   withPort(

@@ -191,7 +191,7 @@ export const options = {
     fallback: 0,
     min: 0,
     max: 1_000_000,
-    help: "The rate limit for reads at this member, per token, and without a token per address. Further reads are refused with status 429 and Retry-After. 0 for no limit.",
+    help: "The rate limit for reads at this member, per token, and without a token per address. Further reads are refused with status 429 and Retry-After. Those of etcd, Consul and Nacos first wait for up to 20 s. 0 for no limit.",
   }),
   writesPerSecondMax: count({
     fallback: 0,

@@ -12,6 +12,11 @@ export interface Traits {
   readonly wideWatchIsConsumer: boolean;
   /** Its clients call the instances that are up. So a drain waits for those that poll. */
   readonly callsInstances: boolean;
+  /**
+   * Its requests wait at a busy member, because its clients pass a refusal on to their program. That would end a watch,
+   * a wait for a lock, or the program's start.
+   */
+  readonly waitsWhenBusy: boolean;
 }
 
 const usual: Traits = {
@@ -19,6 +24,7 @@ const usual: Traits = {
   acceptsTemporarySecrets: false,
   wideWatchIsConsumer: true,
   callsInstances: true,
+  waitsWhenBusy: false,
 };
 
 export class ProtocolTraits {

@@ -6,6 +6,7 @@
 
 import type { Key, KeyRange } from "../../state/keyspace/model.ts";
 import type { GrpcCall } from "../../serving/listeners/grpc/method.ts";
+import { whenThereIsRoom } from "../../serving/overload/waiting.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
 import { etcdError } from "./errors.ts";
 import { grant } from "./leases.ts";
@@ -96,7 +97,8 @@ async function untilFirst(call: GrpcCall, range: KeyRange, { key, revision }: Pl
     return keys.every(({ createRevision }) => createRevision >= revision);
   };
   if (isFirst()) return;
-  const subscription = call.stayOpen();
+  const subscription = await whenThereIsRoom(call.caller, call.stayOpen);
+  if (isFirst()) return;
   await new Promise<void>((resolve, reject) => {
     const look = (): void => {
       try {

@@ -10,7 +10,8 @@ import { consumedBy, readKeys } from "../common/keys/consumer-keys.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
-import { tooManyNames, WatchedNames } from "../../serving/follow/watched-names.ts";
+import { whenThereIsRoom } from "../../serving/overload/waiting.ts";
+import { WatchedNames } from "../../serving/follow/watched-names.ts";
 import { firstWatchable, revisionToResume } from "./compaction.ts";
 import { headerOf } from "./header.ts";
 import {
@@ -45,7 +46,7 @@ export async function watch(call: GrpcCall, stream: WatchStream): Promise<void> 
     if (create !== null)
       await caller.read({ consistency: isFarAhead(caller, create) ? "linearizable" : "local" });
     if (subscription.isOver) return;
-    if (create !== null) watches.create(create);
+    if (create !== null) await whenThereIsRoom(caller, () => subscription.isOver || watches.create(create));
     if (cancel !== null) watches.cancel(cancel.watchId);
     if (progress !== null) watches.askProgress();
     await drained(stream);
@@ -128,15 +129,15 @@ class Watches implements TrackedStream {
     this.#timer = setInterval(() => void this.#notifyProgress(), progressEveryMs).unref();
   }
 
+  /** Throws `overloaded` if the member has no room for it. */
   create(request: WatchCreateRequest): void {
     const range = rangeOf(request.key.length === 0 ? { ...request, key: Uint8Array.of(0) } : request);
-    const reason =
-      this.#refusal(request, range) ??
-      (this.#names.take(this.#holder, [nameOf(range)]) ? null : tooManyNames);
+    const reason = this.#refusal(request, range);
     if (reason !== null) {
       this.#send({ watchId: noWatch, created: true, canceled: true, cancelReason: reason });
       return;
     }
+    this.#names.mustTake(this.#holder, [nameOf(range)]);
     while (this.#open.has(this.#nextId)) this.#nextId += 1;
     const id = request.watchId === 0 ? this.#nextId : request.watchId;
     const next = request.startRevision > 0 ? request.startRevision : this.#caller.view.revision + 1;

@@ -4,8 +4,10 @@
  */
 
 import type { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isKeysOperator } from "../../serving/access/lease-owners.ts";
 import type { Holder } from "../../serving/overload/shares.ts";
+import { isRefusalForLoad } from "../../serving/overload/waiting.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { JuteError, JuteReader, JuteWriter } from "../../base/lib/jute.ts";
@@ -39,6 +41,9 @@ import { readWrite, type Write } from "./writes.ts";
 
 /** A member without a leader serves reads for this long, milliseconds. Then clients have to find another one. */
 const staleMsMax = 5_000;
+
+/** Before a busy member disconnects a client, because Go's client connects again at once. Pings wait for this long. */
+const busyPauseMs = 500;
 
 /** The `xid` of a watch event. */
 const eventNumber = -1;
@@ -150,6 +155,7 @@ export class Connection implements Watcher {
     } catch (error) {
       this.#isEnding = true;
       if (isBug(error)) this.#core.reportBug("a ZooKeeper request failed", error);
+      if (isRefusalForLoad(error)) await sleep(busyPauseMs);
       await before;
       return false;
     } finally {
@@ -213,8 +219,7 @@ export class Connection implements Watcher {
       method: "POST",
       status: 200,
       endsWithHandler: true,
-      // The next request of the client waits meanwhile.
-      waitsForSlot: true,
+      holdsUpRenewals: true,
       choosesFreshness: true,
       fail: (error: unknown): void => {
         thrown = error;

@@ -146,8 +146,8 @@ const watchedBy = new Map<number, number>([
 ]);
 
 function watch({ watches, watcher }: Reader, path: string, what: number): void {
-  if (watches.countOf(watcher) >= watchesMax || !watches.add(watcher, path, what))
-    throw new ZooKeeperError("quotaExceeded");
+  if (watches.countOf(watcher) >= watchesMax) throw new ZooKeeperError("quotaExceeded");
+  watches.add(watcher, path, what);
 }
 
 function changeWatches(reader: Reader, operation: number, request: JuteReader, writer: JuteWriter): void {

@@ -87,9 +87,9 @@ export class Watches {
     return revision;
   }
 
-  /** The client must have caught up. False if the member has no room for the watch. */
-  add(watcher: Watcher, path: string, what: number): boolean {
-    if (this.of(watcher, path) === 0 && !this.#names.take(watcher.holder, [path])) return false;
+  /** The client must have caught up. Throws `overloaded` if the member has no room for the watch. */
+  add(watcher: Watcher, path: string, what: number): void {
+    if (this.of(watcher, path) === 0) this.#names.mustTake(watcher.holder, [path]);
     const watchers = this.#byPath.get(path) ?? new Map<Watcher, number>();
     watchers.set(watcher, (watchers.get(watcher) ?? 0) | what);
     this.#byPath.set(path, watchers);
@@ -97,7 +97,6 @@ export class Watches {
     const watching = this.#byWatcher.get(watcher) ?? { paths: new Set(), position: this.#backlog.end };
     watching.paths.add(path);
     this.#byWatcher.set(watcher, watching);
-    return true;
   }
 
   /** The bits for the parts that the client watches. */

@@ -281,6 +281,7 @@ function noShare(shares: Shares, holder: Holder, { kind = "watch" }: Subscriptio
   return new RollcallError(
     "overloaded",
     `${full}${shares.shareInWords(holder)} Close some, or ask another member.`,
+    { retryAfterMs: 1_000 },
   );
 }
 

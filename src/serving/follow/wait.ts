@@ -1,6 +1,6 @@
 /** Long polls: requests that wait for a change, in any protocol. */
 
-import type { Caller } from "../contract.ts";
+import type { Caller, Subscription } from "../contract.ts";
 import { selectServices, type Following, type Selection } from "./selection.ts";
 import { serviceResource } from "../access/rights.ts";
 
@@ -30,7 +30,15 @@ export type WaitEnd = "met" | "timeout" | "sentAway" | "clientGone";
 export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean): Promise<WaitEnd> {
   const { awaited, waitMs, lookEveryMs } = wait;
   if (isMet?.() === true) return "met";
-  const subscription = caller.subscribe();
+  let subscription: Subscription;
+  try {
+    subscription = caller.subscribe();
+  } catch (thrown) {
+    // A long poll may end early, so the client polls until the member has room.
+    await caller.pauseAfter(thrown);
+    caller.core.mustBeRunning();
+    return isMet?.() === false ? "timeout" : "met";
+  }
   const { promise, resolve, reject } = Promise.withResolvers<WaitEnd>();
   let isResponding = false;
   const look = (): void => {

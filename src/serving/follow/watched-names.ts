@@ -27,7 +27,8 @@ export class WatchedNames {
 
   /** The same, but throws `overloaded`. */
   mustTake(holder: Holder, names: Iterable<string>, instead: Iterable<string> = []): void {
-    if (!this.take(holder, names, instead)) throw new RollcallError("overloaded", tooManyNames);
+    if (!this.take(holder, names, instead))
+      throw new RollcallError("overloaded", tooManyNames, { retryAfterMs: 1_000 });
   }
 
   /** Once for each name that was taken, with the same holder. */

@@ -76,14 +76,19 @@ export class Admission {
 
   /** Takes a place; null if the request must be refused. */
   enter(priority: Priority): Leave | null {
+    const leave = this.enterAgain(priority);
+    if (leave === null) this.#refused(priority);
+    return leave;
+  }
+
+  /** The same for a request that has been counted as refused already. */
+  enterAgain(priority: Priority): Leave | null {
     this.#pressure.update();
     const { requestsMax, reserved, servedAnyway } = this.#limits;
     const places = priority === "high" ? requestsMax : requestsMax - reserved;
     const isFull = this.#inFlight >= places;
-    if (isFull || (this.#inFlight + this.#doneInTurn >= servedAnyway && this.#isTooMuch(priority))) {
-      this.#refused(priority);
+    if (isFull || (this.#inFlight + this.#doneInTurn >= servedAnyway && this.#isTooMuch(priority)))
       return null;
-    }
     this.#inFlight += 1;
     let isInside = true;
     return () => {

@@ -7,6 +7,7 @@ import { BodyMemory } from "./body-memory.ts";
 import { defaultPressureLimits, Pressure, type PressureLimits } from "./pressure.ts";
 import { noRates, RateLimits, type Rates } from "./rate-limits.ts";
 import { Turns } from "./turns.ts";
+import { Waiting } from "./waiting.ts";
 
 export interface OverloadOptions {
   readonly metrics: Metrics;
@@ -24,6 +25,7 @@ export class Overload {
   readonly turns = new Turns();
   readonly pressure: Pressure;
   readonly admission: Admission;
+  readonly waiting: Waiting;
   readonly rateLimits: RateLimits;
   readonly datagramRateLimits: RateLimits;
   readonly #bodyMemory: { readonly high: BodyMemory; readonly others: BodyMemory };
@@ -35,6 +37,7 @@ export class Overload {
     this.pressure = new Pressure(options.pressureLimits ?? defaultPressureLimits, waitMs);
     const limits = options.admissionLimits ?? defaultAdmissionLimits;
     this.admission = new Admission(limits, this.pressure, (priority) => metrics.rejected(priority), random);
+    this.waiting = new Waiting(limits.requestsMax, random);
     this.rateLimits = new RateLimits(options.rates ?? noRates);
     this.datagramRateLimits = new RateLimits(options.rates ?? noRates);
     this.#bodyMemory = { high: new BodyMemory(bodyBytesMax), others: new BodyMemory(bodyBytesMax) };

@@ -247,9 +247,12 @@ test("a member that refuses queries under overload still takes the subscription 
   await advanceUntil(() => core.overload.pressure.level === pressureMax);
   const client = connect();
   await register(client, instance(8081));
-  expect(await client.ask("ServiceQueryRequest", web)).toMatchObject(["ErrorResponse", { errorCode: 503 }]);
+  const query = client.ask("ServiceQueryRequest", web);
   const [type, fields] = await subscribe(client);
   expect([type, portsOf(fields)]).toEqual(["SubscribeServiceResponse", [8081]]);
+  await advanceUntil(() => core.overload.waiting.count === 1);
+  core.overload.waiting.stop();
+  expect(await query).toMatchObject(["ErrorResponse", { errorCode: 503 }]);
 });
 
 test("subscriptions count against the rate limit for reads", async () => {
@@ -257,9 +260,10 @@ test("subscriptions count against the rate limit for reads", async () => {
   const { connect } = await serveNacos({ rates: { reads: 0.2, writes: 0 } });
   const client = connect();
   await register(client, instance(8081));
-  const types = [];
-  for (let i = 0; i < 3; i += 1) types.push((await subscribe(client))[0]);
-  expect(types).toEqual(["SubscribeServiceResponse", "SubscribeServiceResponse", "ErrorResponse"]);
+  const startMs = performance.now();
+  for (let i = 0; i < 2; i += 1) expect((await subscribe(client))[0]).toBe("SubscribeServiceResponse");
+  expect((await advanceDuring(subscribe(client)))[0]).toBe("SubscribeServiceResponse");
+  expect(performance.now() - startMs).toBeGreaterThanOrEqual(10_000);
 });
 
 test("a batch replaces all instances that the client had in the service", async () => {
@@ -432,14 +436,16 @@ test("clients of Nacos 1 that name a UDP port hear of changes there", async () =
 test("under overload, lists are refused before what keeps instances", async () => {
   stopClock();
   // No place for anything but requests of high priority.
-  const { connect } = await serveNacos({
+  const { connect, core } = await serveNacos({
     admissionLimits: { requestsMax: 10, reserved: 10, servedAnyway: 0 },
   });
   const client = connect();
   expect(await client.ask("HealthCheckRequest")).toMatchObject(["HealthCheckResponse", { success: true }]);
   expect((await register(client, instance(1)))[1]).toMatchObject({ success: true });
-  const query = await client.ask("ServiceQueryRequest", { ...web, cluster: "" });
-  expect(query).toMatchObject([
+  const query = client.ask("ServiceQueryRequest", { ...web, cluster: "" });
+  await advanceUntil(() => core.overload.waiting.count === 1);
+  core.overload.waiting.stop();
+  expect(await query).toMatchObject([
     "ErrorResponse",
     { message: expect.stringContaining("overloaded") as string },
   ]);

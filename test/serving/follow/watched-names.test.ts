@@ -31,26 +31,27 @@ test("a ZooKeeper watch counts once, until it has fired or its client has gone",
   const client = await new ZooKeeperClient(await server.openProtocol(listen, zooKeeperServer)).start();
   for (const path of ["/a", "/b", "/c"]) await client.create(path);
   for (const path of ["/a", "/b", "/b"]) await client.data(path, true);
-  await expect(client.data("/c", true)).rejects.toThrow("quotaExceeded");
   await client.set("/a", "new");
   await client.untilEvents(1);
   await client.data("/c", true);
-  client.disconnect();
+  await expect(client.data("/a", true)).rejects.toThrow("disconnected");
   await expect.poll(isUnused).toBe(true);
 });
 
-test("an etcd watch beyond the budget is canceled, and the others go on", async () => {
-  const { server, isUnused } = await serveSmall();
-  const port = await server.openProtocol(listen, (shared) => etcdServer(shared, []));
-  const watch = new EtcdClient(`http://127.0.0.1:${port}`).watch();
-  for (const key of ["a", "b", "c"]) watch.send({ create: { key: Buffer.from(key) } });
-  expect([await watch.next(), await watch.next(), await watch.next()]).toMatchObject([
-    { canceled: false },
-    { canceled: false },
-    { canceled: true, cancelReason: expect.stringContaining("Ask another member") },
-  ]);
-  for (const watchId of [0, 1]) watch.send({ cancel: { watchId } });
-  await expect.poll(isUnused).toBe(true);
+test("an etcd watch beyond the budget waits for room", async () => {
+  stopClock();
+  const { server, core, isUnused } = await serveSmall();
+  const port = await server.openProtocol(listen, (shared) => etcdServer(shared, []), "etcd");
+  const client = new EtcdClient(`http://127.0.0.1:${port}`);
+  const [first, late] = [client.watch(), client.watch()];
+  for (const key of ["a", "b"]) first.send({ create: { key: Buffer.from(key) } });
+  expect([await first.next(), await first.next()]).toMatchObject([{ canceled: false }, { canceled: false }]);
+  late.send({ create: { key: Buffer.from("c") } });
+  await advanceUntil(() => core.overload.waiting.count === 1);
+  for (const watchId of [0, 1]) first.send({ cancel: { watchId } });
+  expect(await advanceDuring(late.next())).toMatchObject({ created: true, canceled: false });
+  late.send({ cancel: { watchId: 0 } });
+  await advanceUntil(isUnused);
 });
 
 test("the names of an xDS request replace those of the one before, and too many end the stream", async () => {
@@ -65,7 +66,9 @@ test("the names of an xDS request replace those of the one before, and too many 
 
 test("Nacos' subscriptions, listeners and long polls count", async () => {
   stopClock();
-  const { connect, ask, isUnused } = await serveSmall(1_000);
+  const { connect, ask, core, isUnused } = await serveSmall(1_000);
+  // A request that finds no room is refused at once.
+  core.overload.waiting.stop();
   const client = connect();
   const subscribe = async (serviceName: string): Promise<string> =>
     (await client.ask("SubscribeServiceRequest", { serviceName, groupName: "G", subscribe: true }))[0];

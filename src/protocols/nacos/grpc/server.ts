@@ -6,6 +6,7 @@ import type { ProtocolServer } from "../../../serving/listeners/acceptor.ts";
 import type { SharedServer } from "../../../serving/listeners/http/http-server.ts";
 import { problemKinds } from "../../../serving/listeners/http/problem.ts";
 import { preview } from "../../../serving/input/invalid.ts";
+import { whenThereIsRoom } from "../../../serving/overload/waiting.ts";
 import { policies } from "../../../serving/policy.ts";
 import { streaming, unary, type GrpcCall } from "../../../serving/listeners/grpc/method.ts";
 import { grpcServer } from "../../../serving/listeners/grpc/server.ts";
@@ -71,10 +72,11 @@ async function dispatch(clients: Clients, call: GrpcCall, request: Payload): Pro
   if (type === undefined)
     return errorResponse(404, codes.unknownType, `Rollcall does not support ${preview(name)}.`);
   try {
-    return await client.requests.record(async () => {
+    const attempt = async (): Promise<NacosResponse> => {
       const caller = await call.caller.admit(type.policy, tokenOf(request));
       return type.handle({ client, caller }, fieldsOf(request));
-    });
+    };
+    return await client.requests.record(() => whenThereIsRoom(call.caller, attempt));
   } catch (error) {
     if (!(error instanceof RollcallError) || error.code === "internal") throw error;
     const { status } = problemKinds[error.code];
