@@ -46,6 +46,7 @@ export class RunningMember {
       isReady: core.readiness().every(({ ok }) => ok),
       uptimeMs: performance.now() - startedAtMs,
       subscriptions: this.subscriptions.count,
+      hasBacklog: core.overload.acceptQueues.hasBacklog,
     }));
     const spreading = new Spreading(core, this.subscriptions);
     const stopSpreading = every(spreadEveryMs, () => {

@@ -154,13 +154,15 @@ export interface PeerTlsReport {
   readonly reached: readonly NodeId[];
 }
 
-/** What other members need to know before they move clients to this one. */
+/** How a member serves its clients. The others read it before they move clients there, and the leader before it expires any. */
 export interface ServingReport {
   readonly isReady: boolean;
   /** Since it began to serve, milliseconds. */
   readonly uptimeMs: number;
   /** Open watches, long polls and connections of clients. */
   readonly subscriptions: number;
+  /** Whether new connections queue up, so that a client that must connect again is not heard. Older members do not say. */
+  readonly hasBacklog?: boolean;
 }
 
 export interface MemoryReport extends MemoryUse {

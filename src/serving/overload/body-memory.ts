@@ -22,6 +22,10 @@ export class BodyMemory {
     this.bytesMax = bytesMax;
   }
 
+  get isHalfFull(): boolean {
+    return this.#bytes > this.bytesMax / 2;
+  }
+
   /** Counts a body until `response` closes. `refuse` is called if it must go before it is complete. */
   track(response: Writable, refuse: () => void): { add: (bytes: number) => void; complete: () => void } {
     const body: TrackedBody = { bytes: 0, refuse, place: -1 };

@@ -2,6 +2,7 @@
 
 import type { Metrics } from "../metrics/metrics.ts";
 import { priorities, type Priority } from "../policy.ts";
+import { AcceptQueues } from "./accept-queues.ts";
 import { Admission, defaultAdmissionLimits, type AdmissionLimits } from "./admission.ts";
 import { BodyMemory } from "./body-memory.ts";
 import { defaultPressureLimits, Pressure, type PressureLimits } from "./pressure.ts";
@@ -22,6 +23,7 @@ export interface OverloadOptions {
 export const bodyBytesMaxDefault = 128 * 1024 * 1024;
 
 export class Overload {
+  readonly acceptQueues = new AcceptQueues();
   readonly turns = new Turns();
   readonly pressure: Pressure;
   readonly admission: Admission;
@@ -42,6 +44,11 @@ export class Overload {
     this.datagramRateLimits = new RateLimits(options.rates ?? noRates);
     this.#bodyMemory = { high: new BodyMemory(bodyBytesMax), others: new BodyMemory(bodyBytesMax) };
     for (const priority of priorities) metrics.rejected(priority, 0);
+  }
+
+  /** A request that waits keeps its body. Such bodies must not crowd out those of other clients. */
+  get hasMemoryForWaiting(): boolean {
+    return !this.#bodyMemory.high.isHalfFull && !this.#bodyMemory.others.isHalfFull;
   }
 
   /** Renewals and other requests of high priority have their own, so that they always fit. */

@@ -41,6 +41,14 @@ const cutFollower: Fault = ({ world, follower }) => {
   return () => world.network.links.heal();
 };
 
+/** New connections queue up at these members. */
+function backlog(members: readonly SimMember[]): () => void {
+  let hasBacklog = true;
+  for (const { replica } of members)
+    replica!.setServingReport(() => ({ isReady: true, uptimeMs: 0, subscriptions: 0, hasBacklog }));
+  return () => (hasBacklog = false);
+}
+
 const faults: readonly (readonly [string, number, Fault])[] = [
   ["all clients are cut off", 100_000, cutClients],
   ["all members are down", 82_000, (fleet) => stop(fleet, fleet.world.members())],
@@ -74,6 +82,20 @@ describe("the living stay", () => {
       end();
       fleet.pass(65_000);
     });
+
+  property("while a few wait to be accepted by overloaded members, and the others renew", (seed) => {
+    const fleet = new Fleet(seed, machines(60));
+    const [dead, ...waiting] = fleet.providers.slice(0, 10);
+    const end = backlog([fleet.leader, fleet.follower]);
+    dead!.die({ closes: false });
+    for (const provider of waiting) provider.isCutOff = true;
+    fleet.lateMsMax = 100_000 + 90_000;
+    fleet.pass(100_000);
+    end();
+    for (const provider of waiting) provider.isCutOff = false;
+    fleet.pass(65_000);
+    fleet.passUntilTheDeadHaveLeft();
+  });
 
   property("during an upgrade from 1.1.0, when most connections return sooner than the rest", (seed) => {
     const fleet = new Fleet(seed, machines(30), [kinds.nacos], versionBefore("leaderDecides"));
@@ -186,6 +208,15 @@ describe("the dead leave", () => {
         provider.leavesByMs = provider.dueMs! + kinds.consul.everyMs / 2 + fleet.lateMsMax;
       fleet.passUntilTheDeadHaveLeft();
     });
+
+  property("on time while only another member has a backlog of new connections", (seed) => {
+    const fleet = new Fleet(seed, machines(30), [kinds.nacos]);
+    const { follower } = fleet;
+    backlog([follower]);
+    fleet.lateMsMax = 2_000;
+    fleet.providers.find(({ member }) => member !== follower)!.die({ closes: false });
+    fleet.passUntilTheDeadHaveLeft();
+  });
 
   property("while disks are slow, and one connection breaks again and again", (seed) => {
     const fleet = new Fleet(seed, machines(12), [kinds.nacos]);

@@ -163,6 +163,17 @@ test("the mark of the Node client is sent only to a member whose protocol has it
   expect(encodeResponse(reply, 3)).toEqual(encodeResponse({ ...reply, clients: [client] }, 3));
 });
 
+test("a backlog is reported only to a member whose protocol has it", () => {
+  const serving = { isReady: true, uptimeMs: 1, subscriptions: 2 };
+  const reply = (more: object): PeerResponse => ({
+    kind: "report",
+    report: { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [], serving: { ...serving, ...more } },
+  });
+  const withBacklog = reply({ hasBacklog: true });
+  expect(decodeResponse(encodeResponse(withBacklog, 5), frameBytesMax)).toEqual(withBacklog);
+  expect(encodeResponse(withBacklog, 4)).toEqual(encodeResponse(reply({}), 4));
+});
+
 test("weaknesses are sent only to a member whose protocol has them", () => {
   const weaknesses = [{ member: "n1", peer: "n2", cause: "secret", detail: "refused" }] as const;
   const report = { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [] };

@@ -49,6 +49,8 @@ export class Health {
   readonly #asked = new Set<NodeId>();
   #lastReportsMs = -Infinity;
   #checked = [{ writeMs: 0, lagMs: 0 }];
+  /** As of this member's last report. */
+  #hasBacklog = false;
   /** Set when the member begins to serve. */
   localServing: (() => ServingReport) | null = null;
 
@@ -105,6 +107,7 @@ export class Health {
     if (this.#driver.isLeader && (isDue || this.#measurements.isDiskHanging)) this.#judgeLeader(nowMs);
     if (!isDue) return;
     const report = this.report();
+    this.#hasBacklog = report.serving?.hasBacklog === true;
     for (const { id } of this.#driver.core.membership.members) this.#ask(id, report);
   }
 
@@ -138,10 +141,13 @@ export class Health {
     const { self, ports, settings } = this.#options;
     const oldestMs = ports.clock.monotonicMs() - 2 * settings.reportIntervalMs;
     const isTroubled = (id: NodeId): boolean => {
-      if (id === self.id) return this.downReason !== null || (this.#measurements.lagMs ?? 0) >= troubleLagMs;
+      if (id === self.id)
+        return (
+          this.downReason !== null || this.#hasBacklog || (this.#measurements.lagMs ?? 0) >= troubleLagMs
+        );
       const known = this.#reports.get(id);
       if (known === undefined || known.atMs < oldestMs || !ports.peers.connection(id).connected) return true;
-      if (known.report.health === "down") return true;
+      if (known.report.health === "down" || known.report.serving?.hasBacklog === true) return true;
       return (known.report.lagMs ?? 0) >= troubleLagMs || (known.report.writeMs ?? 0) >= settings.diskStallMs;
     };
     return this.#driver.core.membership.members.map(({ id }) => id).filter(isTroubled);

@@ -30,6 +30,8 @@ const healthFromWire = { well: "up", unsure: "unknown", troubled: "down" } as co
 const weaknessesProtocol = 4;
 /** The first version whose lists of consumers mark the Node client. */
 const nodeClientProtocol = 4;
+/** The first version whose reports say whether new connections queue up. */
+const backlogProtocol = 5;
 
 export function encodeRequest(request: PeerRequest): Buffer {
   return encodeFrame(encode(requestToArray(request)));
@@ -79,7 +81,7 @@ function requestFields(request: PeerRequest): readonly unknown[] {
     case "listeners":
       return [request.query.by, request.query.value];
     case "report":
-      return [reportFields(request.report, false)];
+      return [reportFields(request.report, 1)];
   }
 }
 
@@ -129,7 +131,6 @@ export function responseToArray(response: PeerResponse, protocol: number): reado
 }
 
 function responseFields(response: PeerResponse, protocol: number): readonly unknown[] {
-  const hasWeaknesses = protocol >= weaknessesProtocol;
   switch (response.kind) {
     case "committed":
       return [response.term, response.index, response.results.map(resultToArray)];
@@ -143,7 +144,9 @@ function responseFields(response: PeerResponse, protocol: number): readonly unkn
     case "clusterStatus": {
       const { members, weaknesses } = response;
       const views = members.map(viewFields);
-      return weaknesses !== undefined && hasWeaknesses ? [views, weaknesses.map(weaknessFields)] : [views];
+      return weaknesses !== undefined && protocol >= weaknessesProtocol
+        ? [views, weaknesses.map(weaknessFields)]
+        : [views];
     }
     case "watches":
       return [response.reached];
@@ -152,7 +155,7 @@ function responseFields(response: PeerResponse, protocol: number): readonly unkn
     case "listeners":
       return [response.listeners?.map(listenerFields) ?? null];
     case "report":
-      return [reportFields(response.report, hasWeaknesses)];
+      return [reportFields(response.report, protocol)];
   }
 }
 
@@ -368,17 +371,18 @@ function readWeaknesses(fields: FieldReader): readonly Weakness[] {
   );
 }
 
-function reportFields(report: MemberReport, hasWeaknesses: boolean): readonly unknown[] {
+function reportFields(report: MemberReport, protocol: number): readonly unknown[] {
   const { writeMs, isSpaceShort, lagMs, checkpoints, memory, serving, peerTls } = report;
   const { health, unreached, weaknesses } = report;
   const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
+  const backlog = serving?.hasBacklog === undefined || protocol < backlogProtocol ? [] : [serving.hasBacklog];
   const optional = [
     memory === undefined ? null : [memory.kind, memory.usedBytes, memory.limitBytes, memory.stateBytes],
-    serving === undefined ? null : [serving.isReady, serving.uptimeMs, serving.subscriptions],
+    serving === undefined ? null : [serving.isReady, serving.uptimeMs, serving.subscriptions, ...backlog],
     peerTls === undefined ? null : [peerTls.mode, peerTls.reached],
     health === undefined ? null : [healthToWire[health]],
     unreached === undefined ? null : [unreached],
-    weaknesses === undefined || !hasWeaknesses ? null : [weaknesses.map(weaknessFields)],
+    weaknesses === undefined || protocol < weaknessesProtocol ? null : [weaknesses.map(weaknessFields)],
   ];
   // Older members refuse a field that they do not know, even a null.
   return [...fields, ...optional.slice(0, optional.findLastIndex((part) => part !== null) + 1)];
@@ -404,6 +408,7 @@ function readReport(fields: FieldReader): MemberReport {
       isReady: serving.boolean(),
       uptimeMs: serving.number(0),
       subscriptions: serving.integer(0),
+      ...(serving.hasMore() && { hasBacklog: serving.boolean() }),
     })),
     peerTls: optional("TLS", (tls) => ({
       mode: tls.oneOf(["plain", "both", "tls"]),

@@ -9,18 +9,13 @@
  */
 
 import { createServer, type AddressInfo, type Server } from "node:net";
+import { queueLength } from "../../../overload/accept-queues.ts";
 
 /**
  * How many connections are accepted in one round. Each costs about as much as a small request, so more would
  * only make rounds longer. Only Linux spreads the connections of one port.
  */
 export const listenersDefault = process.platform === "linux" ? 8 : 1;
-
-/**
- * Connections that wait in the kernel for each socket. Beyond these, clients have to try again after a
- * second.
- */
-const backlog = 1_024;
 
 interface Address {
   readonly host: string;
@@ -49,7 +44,7 @@ async function checkFree(requested: Address): Promise<void> {
 function listen(server: Server, options: Address & { readonly reusePort: boolean }): Promise<AddressInfo> {
   return new Promise((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ ...options, backlog }, () => {
+    server.listen({ ...options, backlog: queueLength }, () => {
       server.off("error", reject);
       resolve(server.address() as AddressInfo);
     });
