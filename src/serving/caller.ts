@@ -368,6 +368,10 @@ export class AdmittedCaller implements Caller {
   async pauseAfter(thrown: unknown, sinceMs = performance.now()): Promise<void> {
     if (this.#slot === null) throw thrown;
     await this.#slot.pauseAfter(thrown, this.name, sinceMs);
+    if (this.rights === Rights.none) return;
+    // The request must not go on with rights that its token has lost meanwhile.
+    if (this.#host.tokens.current(this.identity, this.request.address)?.rights.includes(this.rights) !== true)
+      throw thrown;
   }
 
   follow<Change>(selection: Selection<Change>, sink: Sink<Change>, from?: number): Following {

@@ -57,6 +57,12 @@ function callerOf(core: MemberCore, policy: Policy, ends: (() => void)[]): Calle
 const hasHttpStatus = (error: Error): boolean =>
   error instanceof StatusError && (error.status === 503 || error.status === 429);
 
+/** etcd's clients repeat a keep-alive after any error. Nacos' clients register again in the background. */
+function isRepeatedByProvider({ title }: Driver, limit: string, { message }: Error): boolean {
+  if (limit !== "watches") return false;
+  return title.startsWith("etcd") || (title === "Nacos gRPC" && message.includes("was dropped"));
+}
+
 /** Which errors make the real clients try again by themselves. The others reach the program. */
 function isRepeated({ title, refusalOf }: Driver, error: Error): boolean {
   if (/^(?:Consul|etcd|Nacos)/.test(title)) return false;
@@ -84,12 +90,16 @@ test.for(cells)(
     limits[limit]!(leader.core, ends);
     setTimeout(() => ends.forEach((end) => end()), busyMs);
     const recoveredAtMs = performance.now() + busyMs + 2_000;
-    const pauseAfter = async (error: unknown): Promise<void> => {
-      if (!(error instanceof Error) || !isRepeated(driver, error)) throw error;
+    const pauseAfter = async (error: unknown, isProvider = false): Promise<void> => {
+      if (!(error instanceof Error)) throw error;
+      if (!isRepeated(driver, error) && !(isProvider && isRepeatedByProvider(driver, limit, error)))
+        throw error;
       await new Promise((resolve) => setTimeout(resolve, 1_000));
     };
-    const asClient = <Result>(request: () => Promise<Result>): Promise<Result> =>
-      request().catch((error: unknown) => pauseAfter(error).then(() => asClient(request)));
+    const asClient = <Result>(request: () => Promise<Result>, isProvider = false): Promise<Result> =>
+      request().catch((error: unknown) =>
+        pauseAfter(error, isProvider).then(() => asClient(request, isProvider)),
+      );
 
     let subscriber: Subscriber | undefined;
     let finalError: unknown;
@@ -102,7 +112,7 @@ test.for(cells)(
     if (!("lacks" in subscribe)) follow(subscribe).catch((error: unknown) => (finalError = error));
     await advanceDuring(
       Promise.all([
-        "lacks" in provide ? commit(2) : asClient(() => provide(at, "web", 2)),
+        "lacks" in provide ? commit(2) : asClient(() => provide(at, "web", 2), true),
         "lacks" in list ? null : asClient(() => list(at, "web")),
       ]),
     );

@@ -185,7 +185,7 @@ export const options = {
     fallback: 10_000,
     min: 10,
     max: 1_000_000,
-    help: "The maximum number of concurrent client requests. A fifth is reserved for renewals and deregistrations. Further requests are refused with status 503 and Retry-After.",
+    help: "The maximum number of concurrent client requests. A fifth is reserved for renewals and deregistrations. Further requests are refused with status 503 and Retry-After. Those of etcd, ZooKeeper, Consul and Nacos first wait for up to 20 s.",
   }),
   readsPerSecondMax: count({
     fallback: 0,
@@ -197,7 +197,7 @@ export const options = {
     fallback: 0,
     min: 0,
     max: 1_000_000,
-    help: "The rate limit for writes at this member, per token, and without a token per address. Renewals and deregistrations are never limited. 0 for no limit.",
+    help: "The rate limit for writes at this member, per token, and without a token per address. Further writes are treated like further reads. Renewals and deregistrations are never limited. 0 for no limit.",
   }),
   watchesMax: count({
     fallback: 20_000,

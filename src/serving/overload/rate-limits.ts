@@ -37,6 +37,9 @@ interface Client {
   reportRate?(usage: RateUsage): void;
 }
 
+/** The refusal after too many wrong tokens has the same code, but waiting does not help its client. */
+export class RateLimitReached extends RollcallError {}
+
 export class RateLimits {
   readonly #rates: Rates;
   readonly #nowMs: () => number;
@@ -66,7 +69,7 @@ export class RateLimits {
     const leftMs = this.#windowEndsMs - nowMs;
     client.reportRate?.({ kind, quota, windowSeconds, left: Math.max(0, left), leftMs });
     if (left >= 0) return;
-    throw new RollcallError(
+    throw new RateLimitReached(
       "rate_limited",
       `This member takes ${quota} ${kind} in ${windowSeconds} s from each ${token === null ? "address" : "token"}. Renewals and deregistrations are not limited.`,
       { retryAfterMs: Math.ceil(leftMs) },

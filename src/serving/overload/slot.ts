@@ -60,7 +60,8 @@ export class Slot {
    */
   async pauseAfter(thrown: unknown, holder: Holder, sinceMs = this.#startedAtMs): Promise<void> {
     if (!this.#mayWait || !isRefusalForLoad(thrown) || this.#request.output.destroyed) throw thrown;
-    const place = this.#overload.waiting.enter(thrown, holder, performance.now() - sinceMs);
+    const { waiting, hasMemoryForWaiting } = this.#overload;
+    const place = hasMemoryForWaiting ? waiting.enter(thrown, holder, performance.now() - sinceMs) : null;
     if (place === null) throw thrown;
     this.#leave?.();
     [this.#leave, this.#priority] = [place.leave, null];

@@ -4,6 +4,7 @@
  */
 
 import { RollcallError } from "../../base/lib/errors.ts";
+import { RateLimitReached } from "./rate-limits.ts";
 import { Shares, type Holder } from "./shares.ts";
 
 /** Two windows of the rate limits. After this long, the request is refused after all. */
@@ -60,7 +61,9 @@ export class Waiting {
 }
 
 export function isRefusalForLoad(thrown: unknown): thrown is RollcallError {
-  return thrown instanceof RollcallError && (thrown.code === "overloaded" || thrown.code === "rate_limited");
+  return (
+    thrown instanceof RateLimitReached || (thrown instanceof RollcallError && thrown.code === "overloaded")
+  );
 }
 
 /** Repeats an attempt to take room in a pool of the member, for as long as the caller may wait. */

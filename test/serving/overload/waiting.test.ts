@@ -7,6 +7,7 @@ import { consulRoutes } from "../../../src/protocols/consul/routes.ts";
 import { etcdServer } from "../../../src/protocols/etcd/server.ts";
 import { waitMsMax } from "../../../src/serving/overload/waiting.ts";
 import { serve, type ServeOptions } from "../../protocols/native/harness.ts";
+import { token } from "../../protocols/nacos/serve-nacos.ts";
 import { EtcdClient } from "../../support/etcd-client.ts";
 import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
 
@@ -96,4 +97,34 @@ test("a request that waits for its rate limit holds no slot, and does not delay 
   const stopped = server.stop(60_000);
   await expect(waiting).rejects.toThrow("too many requests");
   await advanceDuring(stopped);
+});
+
+test("a keep-alive does not wait for room among the watches, so that it can go to another member", async () => {
+  const { etcd } = await small({ watchLimits: { streamsMax: 0 } });
+  await expect(etcd.keepAlive().next()).rejects.toMatchObject({ code: 14 });
+});
+
+test("no request waits while bodies take half of their memory", async () => {
+  const { etcd, untilWaiting } = await small({ rates: { reads: 0, writes: 0.1 }, bodyBytesMax: 4_000 });
+  const txn = (bytes: number) => etcd.ask("txn", { success: [{ put: { key, value: Buffer.alloc(bytes) } }] });
+  await txn(1);
+  const waiting = txn(1_200);
+  await untilWaiting(1);
+  await expect(txn(1_200)).rejects.toThrow("too many requests");
+  await advanceDuring(waiting);
+});
+
+test("a long poll that waits for room gets no data after its token was removed", async () => {
+  const [reader, writer] = [token("reader", ["read"]), token("writer", ["read", "write"])];
+  const { consulPort, core, untilWaiting } = await small({
+    tokens: [reader, writer],
+    watchLimits: { streamsMax: 0 },
+  });
+  const url = `http://127.0.0.1:${consulPort}/v1/kv/a`;
+  await fetch(`${url}?token=writer`, { method: "PUT", body: "secret" });
+  const index = (await fetch(`${url}?token=reader`)).headers.get("X-Consul-Index");
+  const poll = fetch(`${url}?token=reader&index=${index}`);
+  await untilWaiting(1);
+  core.setTokens([writer]);
+  expect(await (await advanceDuring(poll)).text()).toContain("open watches");
 });

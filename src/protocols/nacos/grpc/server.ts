@@ -33,6 +33,9 @@ const codes = { noSetup: 301, unknownType: 302, forbidden: 403 } as const;
 
 const requestTypes = new Map([...namingRequests, ...configurationRequests]);
 
+/** Java's client gives up after this time, without cancelling its call. A later write could undo a newer one. */
+const clientTimeoutMs = 3_000;
+
 /** Every idle client asks for it every 5 s. */
 const healthy = successOf("HealthCheckResponse");
 
@@ -72,8 +75,11 @@ async function dispatch(clients: Clients, call: GrpcCall, request: Payload): Pro
   if (type === undefined)
     return errorResponse(404, codes.unknownType, `Rollcall does not support ${preview(name)}.`);
   try {
+    const givenUpAtMs = performance.now() + clientTimeoutMs;
     const attempt = async (): Promise<NacosResponse> => {
       const caller = await call.caller.admit(type.policy, tokenOf(request));
+      if (type.policy.right === "write" && performance.now() > givenUpAtMs)
+        throw new RollcallError("unavailable", "The write has waited for too long, and was dropped.");
       return type.handle({ client, caller }, fieldsOf(request));
     };
     return await client.requests.record(() => whenThereIsRoom(call.caller, attempt));

@@ -2,6 +2,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import type { Caller, Subscription } from "../../contract.ts";
+import { whenThereIsRoom } from "../../overload/waiting.ts";
 import { toGrpcError, type GrpcError } from "./errors.ts";
 import type { GrpcCall, Method } from "./method.ts";
 import type { GrpcProtocol } from "./protocol.ts";
@@ -38,4 +39,9 @@ export function openCall(
     return subscription;
   };
   return { caller, headers, socket, bodyMs, stayOpen, measureAs: (...as) => incoming.measureAs(...as) };
+}
+
+/** The subscription of a streaming call. A stream of renewals does not wait for room, so that its client tries another member. */
+export async function openStream({ caller, stayOpen }: GrpcCall, { policy }: Method): Promise<Subscription> {
+  return policy.priority === "high" ? stayOpen() : whenThereIsRoom(caller, stayOpen);
 }

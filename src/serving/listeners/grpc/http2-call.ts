@@ -13,8 +13,7 @@ import type { SharedServer } from "../http/http-server.ts";
 import type { BodyMemory } from "../../overload/body-memory.ts";
 import { policies, type Priority } from "../../policy.ts";
 import { inTurns } from "../../overload/long-work.ts";
-import { whenThereIsRoom } from "../../overload/waiting.ts";
-import { errorOf, openCall, type IncomingCall } from "./calls.ts";
+import { errorOf, openCall, openStream, type IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
 import { isEncoded, MessageReader, onlyMessage, prefixBytes, Responder } from "./framing.ts";
 import { LongResponse, type Method, type Stream } from "./method.ts";
@@ -82,7 +81,7 @@ export class Http2Call implements IncomingCall, ServedRequest {
           this.#responder.send(await inTurns(method.response.encodeInSteps(response.message), caller));
         else this.#responder.send(isEncoded(response) ? response : method.response.encode(response));
       } else {
-        const subscription = await whenThereIsRoom(caller, call.stayOpen);
+        const subscription = await openStream(call, method);
         await method.handle(call, this.#streamOf(method, subscription));
       }
       this.end(null);

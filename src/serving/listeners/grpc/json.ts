@@ -10,8 +10,7 @@ import type { Exchange } from "../http/exchange.ts";
 import { parseForeignJson } from "../../input/json.ts";
 import { readText } from "../http/body.ts";
 import { longJson } from "../http/long-response.ts";
-import { whenThereIsRoom } from "../../overload/waiting.ts";
-import { errorOf, openCall, type IncomingCall } from "./calls.ts";
+import { errorOf, openCall, openStream, type IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
 import { isEncoded, prefixBytes, type Frame } from "./framing.ts";
 import { LongResponse, type GrpcCall, type Method } from "./method.ts";
@@ -89,7 +88,7 @@ async function handle(
   // Nothing can be written before the headers.
   const opened = Promise.withResolvers<void>();
   end = (error) => void opened.promise.then(() => stream.end(error));
-  await whenThereIsRoom(caller, call.stayOpen);
+  await openStream(call, method);
   const open = (): void => {
     opened.resolve();
     void serve(protocol, method, call, stream);
