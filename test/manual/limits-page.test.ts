@@ -18,6 +18,7 @@ import { administrationLimits as administration } from "../../src/state/administ
 import { framedBytesMax } from "../../src/protocols/native/watch/frames.ts";
 import { auditKinds } from "../../src/base/lib/audit.ts";
 import { measuredServicesMax } from "../../src/serving/metrics/service-metrics.ts";
+import { defaultAdmissionLimits } from "../../src/serving/overload/admission.ts";
 import { longJobsMax } from "../../src/serving/overload/long-work.ts";
 import { keysShare, responseCacheBytesMax } from "../../src/serving/reads/response-cache.ts";
 import { connectionLimits } from "../../src/serving/listeners/http/http-server.ts";
@@ -161,6 +162,11 @@ const local = [
     "Waiting writes; renewals; reads",
     `${size(replica.pendingBytesMax)}; ${count(replica.openRenewalsMax)}; ${count(replica.waitingReadsMax)}`,
     "cluster/replica/settings.ts",
+  ],
+  [
+    "Requests that wait at a busy member",
+    `${count(defaultAdmissionLimits.requestsMax)}, and an eighth more for the tokens that have few. None waits while request bodies take half of their memory`,
+    "serving/overload/waiting.ts",
   ],
   ["Request bodies", size(bodyBytesMaxDefault), "serving/overload/overload.ts"],
   ["HTTP connections", count(connectionLimits.connectionsMax), "serving/listeners/http/http-server.ts"],

@@ -65,9 +65,9 @@ const mismatches: readonly {
   },
   {
     what: "no common protocol version",
-    other: { protocol: { min: 5, max: 6 } },
+    other: { protocol: { min: 6, max: 7 } },
     sentence:
-      "refused by n2 at ADDRESS: it speaks protocol versions 5 to 6, this member 1 to 4: upgrade the older one",
+      "refused by n2 at ADDRESS: it speaks protocol versions 6 to 7, this member 1 to 5: upgrade the older one",
   },
   {
     what: "a member of an older release",
