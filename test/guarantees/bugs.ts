@@ -219,7 +219,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     file: "serving/writes/update.ts",
     find: "while (performance.now() < endsAtMs)",
     replace: "while (false)",
-    caughtBy: "Nacos gRPC",
+    caughtBy: "Nacos HTTP",
     error: /Too many clients/,
   },
   routesAtStart: {
