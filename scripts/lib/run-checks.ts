@@ -299,5 +299,8 @@ const notes = chosen.flatMap(reportsOf).flatMap((report) => report.notes);
 const countOf = (kind: string): number => notes.filter((note) => note.startsWith(kind)).length;
 if (notes.length > 0)
   console.log(`Not run: ${countOf("not run")}. Known failures: ${countOf("known failure")}.`);
+// Again at the end, because a CI system may keep only the last part of a long output.
+for (const { file, failures } of chosen.flatMap(reportsOf).filter(({ failed }) => failed > 0))
+  console.log(`FAILED ${[file, ...failures].join("\n         ")}`);
 console.log(`${total.passed} passed, ${total.failed} failed`);
 process.exitCode = total.failed === 0 ? 0 : 1;

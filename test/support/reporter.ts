@@ -30,6 +30,8 @@ export interface FileReport {
   readonly seconds: number;
   readonly passed: number;
   readonly failed: number;
+  /** The names of the tests that failed. */
+  readonly failures: readonly string[];
   /** One line for each test that did not run, and for each known failure. */
   readonly notes: readonly string[];
 }
@@ -49,7 +51,8 @@ export class HonestReporter implements Reporter {
 
   onTestModuleEnd(module: TestModule): void {
     const { collectDuration, duration } = module.diagnostic();
-    const failed = [...module.children.allTests("failed")].length;
+    const failures = [...module.children.allTests("failed")].map(({ fullName }) => fullName);
+    const failed = failures.length;
     const report: FileReport = {
       file: module.relativeModuleId,
       files: this.#files,
@@ -57,6 +60,7 @@ export class HonestReporter implements Reporter {
       passed: [...module.children.allTests("passed")].filter((test) => !test.meta().knownFailure).length,
       // A file that cannot be loaded has no tests, and counts as one.
       failed: failed === 0 && module.state() === "failed" ? 1 : failed,
+      failures,
       notes: [...module.children.allTests()].flatMap(notesOf),
     };
     const file = process.env["TEST_REPORT"];
