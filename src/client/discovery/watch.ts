@@ -5,7 +5,7 @@
  */
 
 import { fullJitter } from "../../base/lib/backoff.ts";
-import { sleep } from "../lib/clock.ts";
+import { afterListening, sleep } from "../lib/clock.ts";
 import { behindMsMax, sourceOf, type ClusterClient } from "../cluster/cluster-client.ts";
 import { errorFromResponse, RegistryError } from "../errors.ts";
 import { revisionOf, watchPath } from "../cluster/paths.ts";
@@ -112,7 +112,7 @@ async function* connection(
     let cancel = (): void => {};
     const heard = (): void => {
       cancel();
-      cancel = clock.after(idleTimeoutMs, () => {
+      cancel = afterListening(clock, idleTimeoutMs, () => {
         const reason = `silent for ${idleTimeoutMs} ms`;
         response.body.destroy(new TransportError("timeout", exchange, reason, true));
       });

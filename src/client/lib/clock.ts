@@ -62,6 +62,22 @@ export const clock = machineClock(true);
 /** For background work: its timers do not keep the process alive. */
 export const backgroundClock = machineClock(false);
 
+/** A new connection needs three turns of the event loop: to connect, for TLS, and for the response. */
+const listeningSteps = 4;
+
+/**
+ * A timeout for a member's response. It runs in steps, so that a busy process reads what has arrived before it gives up.
+ * Otherwise that process would drop sound connections, and their handshakes would make it busier still.
+ */
+export function afterListening(clock: Clock, ms: number, run: () => void): Cancel {
+  let cancel: Cancel;
+  const wait = (steps: number): void => {
+    cancel = clock.after(ms / listeningSteps, steps > 1 ? () => wait(steps - 1) : run);
+  };
+  wait(listeningSteps);
+  return () => cancel();
+}
+
 /** Rejects with `signal.reason` when that comes first. */
 export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
