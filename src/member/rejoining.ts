@@ -1,6 +1,7 @@
 /**
  * Keeps a member that has just started unready until the cluster can lose another member. Rollouts and node drains stop
- * the next member as soon as this one is ready, but DNS may give the others its old address for some time.
+ * the next member as soon as this one is ready. But DNS may give the others its old address for some time, and thousands
+ * of clients may still be connecting again.
  */
 
 import type { ReadinessCheck } from "../api/types.ts";
@@ -9,13 +10,14 @@ import type { PeerView } from "../cluster/replica/ports.ts";
 import type { Replica } from "../cluster/replica/replica.ts";
 import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 import { unknownStaleMs } from "../serving/member.ts";
+import { ReturningClients } from "./returning-clients.ts";
 
 export const rejoiningTickMs = 200;
 
 /** Longer than two DNS caches of 30 s in a row. A firewall between two followers must not keep both out for ever. */
 export const rejoiningMsMax = 120_000;
 
-type OwnReplica = Pick<Replica, "id" | "isLeader" | "status" | "staleMs" | "admin">;
+type OwnReplica = Pick<Replica, "id" | "isLeader" | "status" | "staleMs" | "admin" | "latestReportOf">;
 
 export class Rejoining {
   readonly #replica: OwnReplica;
@@ -24,6 +26,10 @@ export class Rejoining {
   /** The members that do not respond to the leader. Waiting for them would not make the cluster safer. */
   #down: ReadonlySet<string> = new Set();
   #caughtUpAtMs: number | null = null;
+  readonly #clients = new ReturningClients();
+  /** As of the last tick. */
+  #nowMs = 0;
+  #isConnected = false;
   #isOver = false;
 
   constructor(replica: OwnReplica, network: Pick<HttpPeerNetwork, "isConnectedBothWays">, logger: Logger) {
@@ -34,20 +40,29 @@ export class Rejoining {
 
   /** Once it is over, faults of other members never make this one unready. */
   get isOver(): boolean {
-    this.#isOver ||= this.#hasCaughtUp && this.#awaited().length === 0;
+    this.#isConnected ||= this.#hasCaughtUp && this.#awaited().length === 0;
+    this.#isOver ||= this.#isConnected && this.#haveClientsSettled();
     return this.#isOver;
   }
 
   checks(): readonly ReadinessCheck[] {
     if (this.isOver || !this.#hasCaughtUp) return [];
-    const detail = `this member has just started, and is not yet connected in both directions with ${this.#awaited().join(", ")}; DNS may still have an old address`;
-    return [{ name: "peers", ok: false, code: "member_not_ready", detail }];
+    const [name, why] = this.#isConnected
+      ? ["clients", "waits until the clients of the cluster have connected again"]
+      : [
+          "peers",
+          `is not yet connected in both directions with ${this.#awaited().join(", ")}; DNS may still have an old address`,
+        ];
+    return [
+      { name, ok: false, code: "member_not_ready", detail: `this member has just started, and ${why}` },
+    ];
   }
 
   async tick(nowMs: number): Promise<void> {
+    this.#nowMs = nowMs;
     if (this.isOver || !this.#hasCaughtUp) return;
     this.#caughtUpAtMs ??= nowMs;
-    if (nowMs - this.#caughtUpAtMs >= rejoiningMsMax) {
+    if (!this.#isConnected && nowMs - this.#caughtUpAtMs >= rejoiningMsMax) {
       this.#isOver = true;
       return this.#logger.warn(
         { peers: this.#awaited() },
@@ -64,11 +79,20 @@ export class Rejoining {
     return this.#replica.staleMs() !== unknownStaleMs;
   }
 
-  #awaited(): readonly string[] {
-    // After a restart of all members, clients need one of them at once.
+  /** A leader waits for none. After a restart of all members, clients need one of them at once. */
+  get #votersToWaitFor(): readonly string[] {
     if (this.#replica.isLeader) return [];
-    return this.#replica.status.membership.voters.filter(
-      (id) => id !== this.#replica.id && !this.#down.has(id) && !this.#network.isConnectedBothWays(id),
+    return this.#replica.status.membership.voters.filter((id) => !this.#down.has(id));
+  }
+
+  #awaited(): readonly string[] {
+    return this.#votersToWaitFor.filter(
+      (id) => id !== this.#replica.id && !this.#network.isConnectedBothWays(id),
     );
+  }
+
+  #haveClientsSettled(): boolean {
+    const latest = this.#votersToWaitFor.map((id) => this.#replica.latestReportOf(id));
+    return this.#clients.haveSettled(latest, this.#nowMs);
   }
 }

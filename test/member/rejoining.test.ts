@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { Rejoining, rejoiningMsMax } from "../../src/member/rejoining.ts";
+import { calmMs, fleetMin, returnMsMax } from "../../src/member/returning-clients.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
 
@@ -17,7 +18,7 @@ function aCluster(members = 3) {
     const rejoining = new Rejoining(cluster.replica(self), { isConnectedBothWays }, silentLogger);
     return async (nowMs = 0): Promise<string> => {
       const ticked = rejoining.tick(nowMs);
-      cluster.time.runFor(500);
+      cluster.time.runFor(1_100);
       await ticked;
       return rejoining.checks()[0]?.detail ?? "ready";
     };
@@ -68,4 +69,45 @@ test("after a restart of all members, the leader is ready at once", async () => 
   const { cluster, leader, readinessOf } = aCluster();
   cluster.canDial = (to) => to === leader;
   expect(await readinessOf(leader)()).toBe("ready");
+});
+
+/** The two members that have not restarted serve clients. A test may change what they report. */
+function aFleet(given: { subscriptions: number; isReady?: boolean; hasBacklog?: boolean }) {
+  const { cluster, leader, other, started, readiness } = aCluster();
+  const serving = { isReady: true, uptimeMs: 0, hasBacklog: false, ...given };
+  for (const id of [leader, other]) cluster.replica(id).setServingReport(() => ({ ...serving }));
+  cluster.replica(started).setServingReport(() => ({ isReady: false, uptimeMs: 0, subscriptions: 0 }));
+  cluster.time.runFor(1_100);
+  return { serving, readiness };
+}
+
+const waitsForClients = "waits until the clients of the cluster have connected again";
+
+test("beside a fleet, a member is ready when clients have stopped arriving for some seconds, and stays so", async () => {
+  const { serving, readiness } = aFleet({ subscriptions: 1_000 });
+  expect(await readiness(0)).toContain(waitsForClients);
+  serving.subscriptions = 1_500;
+  expect(await readiness(calmMs - 1)).toContain(waitsForClients);
+  serving.hasBacklog = true;
+  expect(await readiness(2 * calmMs - 2)).toContain(waitsForClients);
+  serving.hasBacklog = false;
+  serving.subscriptions += 10;
+  expect(await readiness(2 * calmMs)).toContain(waitsForClients);
+  expect(await readiness(3 * calmMs - 1)).toContain(waitsForClients);
+  expect(await readiness(3 * calmMs)).toBe("ready");
+  serving.hasBacklog = true;
+  expect(await readiness(4 * calmMs)).toBe("ready");
+});
+
+test("in a cluster whose clients never stop arriving, a member is ready after the limit", async () => {
+  const { readiness } = aFleet({ subscriptions: 1_000, hasBacklog: true });
+  expect([await readiness(0), await readiness(returnMsMax - 1)]).not.toContain("ready");
+  expect(await readiness(returnMsMax)).toBe("ready");
+});
+
+test.for([
+  { when: "the cluster has few clients", subscriptions: fleetMin / 2 - 1, isReady: true },
+  { when: "the others are not ready, as after a power failure", subscriptions: 1_000, isReady: false },
+])("a member does not wait for clients if $when", async ({ subscriptions, isReady }) => {
+  expect(await aFleet({ subscriptions, isReady, hasBacklog: true }).readiness()).toBe("ready");
 });

@@ -60,6 +60,7 @@ import type {
   PeerHandler,
   PeerResponse,
   PeerRequest,
+  MemberReport,
   ServingReport,
 } from "./ports.ts";
 import { Reads } from "./reads.ts";
@@ -495,6 +496,10 @@ export class Replica implements RegistryMember, PeerHandler {
 
   setServingReport(report: () => ServingReport): void {
     this.#health.localServing = report;
+  }
+
+  latestReportOf(id: NodeId): MemberReport | null {
+    return this.#health.latestReportOf(id);
   }
 
   servingReports(): ReadonlyMap<NodeId, ServingReport | null> {

@@ -6,8 +6,10 @@
  * Node cannot read the length of a queue. But a socket that has a new connection in every turn has never been empty.
  */
 
-/** As for the leader's other signs of slowness: half of the time after which the least patient clients give up. */
-export const backlogMs = 1_500;
+import { slowMs } from "../../cluster/replica/expiry/own-trouble.ts";
+
+/** As for the leader's other signs of slowness. */
+export const backlogMs = slowMs;
 
 /** Connections that wait in the kernel for each socket. Beyond these, clients have to try again after a second. */
 export const queueLength = 1_024;

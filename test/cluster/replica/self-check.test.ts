@@ -82,6 +82,22 @@ test("when all disks are slow, no member is better off than the slowest", () => 
   expect(new Set(downReasons().map(({ isOtherBetter }) => isOtherBetter))).toEqual(new Set([false]));
 });
 
+test("a member that is behind for lack of CPU keeps its clients if the others are busy too", () => {
+  const { cluster, follower, member } = aCluster();
+  for (const id of cluster.ids) cluster.slowDown(id, id === follower ? 1_500 : 500);
+  cluster.time.runFor(11_000);
+  expect(member.downReason()).toEqual({ kind: "behind", isOtherBetter: false });
+});
+
+test("a busy member whose disk hangs knows that an idle one is better off", () => {
+  const { cluster, follower, member } = aCluster();
+  cluster.slowDown(follower, 1_500);
+  cluster.time.runFor(8_000);
+  cluster.disks.get(follower)!.isHanging = true;
+  cluster.time.runFor(9_000);
+  expect(member.downReason()).toEqual({ kind: "behind", isOtherBetter: true });
+});
+
 test("when no leader can be elected, no member is better off", () => {
   const { cluster, downReasons } = aCluster();
   cluster.messageFilter = () => false;

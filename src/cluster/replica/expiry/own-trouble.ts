@@ -9,7 +9,7 @@ import type { Writes } from "../writes/writes.ts";
 import { longTroubleMs } from "./lost-time.ts";
 
 /** Half of the time after which Nacos clients, the least patient, give up a request. */
-const slowMs = 1_500;
+export const slowMs = 1_500;
 
 /** After a pause of this member, the others' reports are out of date for this long. */
 const reportsRenewedMs = 1_500;

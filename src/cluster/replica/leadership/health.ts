@@ -49,8 +49,8 @@ export class Health {
   readonly #asked = new Set<NodeId>();
   #lastReportsMs = -Infinity;
   #checked = [{ writeMs: 0, lagMs: 0 }];
-  /** As of this member's last report. */
-  #hasBacklog = false;
+  /** This member's last regular report. */
+  #lastReport: MemberReport | null = null;
   /** Set when the member begins to serve. */
   localServing: (() => ServingReport) | null = null;
 
@@ -74,7 +74,7 @@ export class Health {
     this.#weaknesses = weaknesses;
     const { electionTicks, tickMs } = options.settings.raft;
     this.#attempts = new TransferAttempts(electionTicks * tickMs);
-    this.#selfCheck = new SelfCheck(options, driver);
+    this.#selfCheck = new SelfCheck(options, driver, measurements);
   }
 
   get downReason(): DownReason | null {
@@ -107,7 +107,7 @@ export class Health {
     if (this.#driver.isLeader && (isDue || this.#measurements.isDiskHanging)) this.#judgeLeader(nowMs);
     if (!isDue) return;
     const report = this.report();
-    this.#hasBacklog = report.serving?.hasBacklog === true;
+    this.#lastReport = report;
     for (const { id } of this.#driver.core.membership.members) this.#ask(id, report);
   }
 
@@ -122,33 +122,31 @@ export class Health {
     return new Map([[this.#options.self.id, this.report()], ...others]);
   }
 
-  /** For each member of the membership. Null unless it is connected and has responded to one of the last two questions. */
-  get servingReports(): ReadonlyMap<NodeId, ServingReport | null> {
+  /** Of another member: null unless it is connected and has responded to one of the last two questions. */
+  latestReportOf(id: NodeId): MemberReport | null {
     const { self, ports, settings } = this.#options;
-    const oldestMs = ports.clock.monotonicMs() - 2 * settings.reportIntervalMs;
-    const reportOf = (id: NodeId): MemberReport | null => {
-      if (id === self.id) return this.report();
-      const known = this.#reports.get(id);
-      return known !== undefined && known.atMs >= oldestMs && ports.peers.connection(id).connected
-        ? known.report
-        : null;
-    };
+    if (id === self.id) return this.#lastReport;
+    const known = this.#reports.get(id);
+    const isRecent =
+      known !== undefined && known.atMs >= ports.clock.monotonicMs() - 2 * settings.reportIntervalMs;
+    return isRecent && ports.peers.connection(id).connected ? known.report : null;
+  }
+
+  /** For each member of the membership. That of this member is of this moment. */
+  get servingReports(): ReadonlyMap<NodeId, ServingReport | null> {
+    const reportOf = (id: NodeId) => (id === this.#options.self.id ? this.report() : this.latestReportOf(id));
     return new Map(this.#driver.core.membership.members.map(({ id }) => [id, reportOf(id)?.serving ?? null]));
   }
 
   /** The members at which renewals may get lost. */
   get troubledMembers(): readonly NodeId[] {
-    const { self, ports, settings } = this.#options;
-    const oldestMs = ports.clock.monotonicMs() - 2 * settings.reportIntervalMs;
+    const { self, settings } = this.#options;
     const isTroubled = (id: NodeId): boolean => {
-      if (id === self.id)
-        return (
-          this.downReason !== null || this.#hasBacklog || (this.#measurements.lagMs ?? 0) >= troubleLagMs
-        );
-      const known = this.#reports.get(id);
-      if (known === undefined || known.atMs < oldestMs || !ports.peers.connection(id).connected) return true;
-      if (known.report.health === "down" || known.report.serving?.hasBacklog === true) return true;
-      return (known.report.lagMs ?? 0) >= troubleLagMs || (known.report.writeMs ?? 0) >= settings.diskStallMs;
+      const report = this.latestReportOf(id);
+      if (report?.serving?.hasBacklog === true) return true;
+      if (id === self.id) return this.downReason !== null || (this.#measurements.lagMs ?? 0) >= troubleLagMs;
+      if (report === null || report.health === "down") return true;
+      return (report.lagMs ?? 0) >= troubleLagMs || (report.writeMs ?? 0) >= settings.diskStallMs;
     };
     return this.#driver.core.membership.members.map(({ id }) => id).filter(isTroubled);
   }
@@ -199,7 +197,7 @@ export class Health {
     });
   }
 
-  /** Between the regular reports. The other judges count reports, so they do not get these. */
+  /** Between the regular reports. The other judges count reports, so they get only a member's first one from here. */
   askForWeaknesses(id: NodeId): void {
     const { ports, settings } = this.#options;
     ports.peers.request(
@@ -207,8 +205,9 @@ export class Health {
       { kind: "report", report: this.report() },
       settings.reportIntervalMs,
       (outcome) => {
-        if (outcome.kind === "response" && outcome.response.kind === "report")
-          this.#weaknesses.received(id, outcome.response.report);
+        if (outcome.kind !== "response" || outcome.response.kind !== "report") return;
+        if (this.#reports.has(id)) this.#weaknesses.received(id, outcome.response.report);
+        else this.#received(id, outcome.response.report);
       },
     );
   }

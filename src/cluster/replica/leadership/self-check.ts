@@ -4,11 +4,13 @@
  */
 
 import type { DownReason, MemberHealth } from "../../../api/diagnosis/member.ts";
+import { isExplainedByLag } from "../../../api/diagnosis/speed.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { MemberReport } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import { timesBetter } from "./fitness.ts";
+import type { Measurements } from "./measurements.ts";
 
 /** A member is down once a symptom has lasted this long. An election or a new connection takes less. */
 export const downAfterMs = 3_000;
@@ -25,13 +27,15 @@ const kinds = ["removed", "cutOff", "behind", "cannotForward"] as const;
 export class SelfCheck {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
+  readonly #measurements: Measurements;
   /** The present symptoms, and when each was first seen. */
   readonly #sinceMs = new Map<DownReason["kind"], number>();
   /** The latest reports of the members that respond. */
   readonly #others = new Map<NodeId, readonly MemberReport[]>();
   #downReason: DownReason | null = null;
 
-  constructor(options: ReplicaOptions, driver: RaftDriver) {
+  constructor(options: ReplicaOptions, driver: RaftDriver, measurements: Measurements) {
+    this.#measurements = measurements;
     this.#options = options;
     this.#driver = driver;
   }
@@ -85,8 +89,12 @@ export class SelfCheck {
     if (kind === "cannotForward") return !this.#sinceMs.has("behind");
     // When all members are slow, they take turns at being behind, and a client gains nothing by moving.
     const slowMs = this.#driver.staleMs / timesBetter;
+    // The clients that keep this member busy would overload another one that is busy too.
+    const { lagMs, recentLagMs } = this.#measurements;
+    const isBusy = lagMs !== null && isExplainedByLag(this.#driver.staleMs, recentLagMs);
+    const lagMsMax = isBusy ? Math.min(slowMs, lagMs / timesBetter) : slowMs;
     const isBetter = (report: MemberReport): boolean =>
-      isUp(report) && Math.max(report.writeMs ?? 0, report.lagMs ?? 0) <= slowMs;
+      isUp(report) && (report.writeMs ?? 0) <= slowMs && (report.lagMs ?? 0) <= lagMsMax;
     return this.#others.values().some((all) => all.length === reportsJudged && all.every(isBetter));
   }
 }
