@@ -6,11 +6,14 @@
 import { RollcallError, type ErrorCode } from "../../../base/lib/errors.ts";
 import type { Core } from "../../../serving/contract.ts";
 
+/** Clients give up a request after this time. Java's does not cancel its call then. */
+export const clientTimeoutMs = 3_000;
+
 /**
- * Half of the clients' timeout of 3 s. A client's wait is the time of its request here, plus any pause of this process.
- * So after a timeout, at least one of the two is this long.
+ * A client's wait is the time of its request here, plus any pause of this process. So after a timeout, at least one of
+ * the two is this long.
  */
-const slowMs = 1_500;
+const slowMs = clientTimeoutMs / 2;
 
 /** For this long after a failed request, a client that disconnects is expected at another member. */
 const movesWithinMs = 3_000;

@@ -24,6 +24,7 @@ import {
   type Payload,
   type NacosResponse,
 } from "./payload.ts";
+import { clientTimeoutMs } from "./request-outcomes.ts";
 
 /** Clients add it to the port that they know. */
 export const grpcPortOffset = 1_000;
@@ -32,9 +33,6 @@ export const grpcPortOffset = 1_000;
 const codes = { noSetup: 301, unknownType: 302, forbidden: 403 } as const;
 
 const requestTypes = new Map([...namingRequests, ...configurationRequests]);
-
-/** Java's client gives up after this time, without cancelling its call. A later write could undo a newer one. */
-const clientTimeoutMs = 3_000;
 
 /** Every idle client asks for it every 5 s. */
 const healthy = successOf("HealthCheckResponse");
@@ -78,6 +76,7 @@ async function dispatch(clients: Clients, call: GrpcCall, request: Payload): Pro
     const givenUpAtMs = performance.now() + clientTimeoutMs;
     const attempt = async (): Promise<NacosResponse> => {
       const caller = await call.caller.admit(type.policy, tokenOf(request));
+      // Its client may have sent a newer write since, which this one would undo.
       if (type.policy.right === "write" && performance.now() > givenUpAtMs)
         throw new RollcallError("unavailable", "The write has waited for too long, and was dropped.");
       return type.handle({ client, caller }, fieldsOf(request));
