@@ -92,6 +92,9 @@ const folderCheckAtRestMs = 5_000;
 /** How long a founder listens for an earlier cluster, milliseconds. Its members try again at least every 3 s. */
 const founderListensMs = 4_000;
 
+/** By these shares of `--shutdown-ms`, the clients have been handed over, and their last requests have ended. */
+const stopShares = { handOver: 0.55, requests: 0.75 };
+
 const seedIsUnused =
   "Its restored state is not used while that cluster runs. Add it to that cluster, unless you want to undo all writes since that state. For that, stop all members, and restore on each";
 
@@ -415,6 +418,7 @@ export class Member {
     // At once, because a member that is the only voter stands for election with its first tick.
     replica.tick();
     const stopTicks = every(tickMs, () => replica.tick());
+    void rejoining.tick(nodeClock.monotonicMs());
     const stopRejoining = every(rejoiningTickMs, () =>
       rejoining.isOver ? stopRejoining() : void rejoining.tick(nodeClock.monotonicMs()),
     );
@@ -565,7 +569,11 @@ export class Member {
         // Subscribers stay meanwhile: the load balancer could lead them back here.
         new Promise((resolve) => setTimeout(resolve, this.#config.shutdownDelayMs)),
       ]);
-    await this.#http.stop(this.#config.shutdownMs / 2);
+    const { shutdownMs, shutdownDelayMs } = this.#config;
+    const untilMs = (share: number): number =>
+      Math.max(0, startedMs + shutdownDelayMs + share * shutdownMs - nodeClock.monotonicMs());
+    await this.#http.handOver(untilMs(stopShares.handOver));
+    await this.#http.stop(Math.min(shutdownMs / 2, untilMs(stopShares.requests)));
     if (replica !== null) await new Promise<void>((resolve) => replica.stop(resolve));
     this.#stopTicks();
     await this.#network.stop();

@@ -249,6 +249,8 @@ export interface SubscriptionOptions {
   readonly kind?: "watch" | "presence";
   /** For clients that get the age of their data. They are sent away only if another member is known to be better off. */
   readonly staysWithoutLeader?: boolean;
+  /** A stream of renewals. It leaves a stopping member first, before the watches make the other members busy. */
+  readonly isUrgent?: boolean;
 }
 
 /** `closed`: the response is complete, or the client has gone. Otherwise the protocol ends its stream with `error`. */

@@ -15,6 +15,7 @@ import { clientGone, noOutput, type IncomingRequest, type ServedRequest } from "
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients/clients.ts";
 import { EndingCredentials } from "./clients/ending-credentials.ts";
+import { handOver } from "./clients/hand-over.ts";
 import type { Caller, Core, ServingCore } from "./contract.ts";
 import {
   defaultPresenceLimits,
@@ -373,6 +374,11 @@ export class MemberCore implements ServingCore {
   /** The member is not ready from now on, but still serves everything. */
   setStopping(): void {
     this.#isStopping = true;
+  }
+
+  /** Ends the subscriptions at a pace that the other members can take. Close the ports first. */
+  async handOver(withinMs: number): Promise<void> {
+    if (this.#running !== null) await handOver(this.#running.subscriptions, withinMs);
   }
 
   /** Ends the subscriptions, and refuses every request but probes from now on. */

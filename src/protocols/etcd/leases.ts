@@ -109,18 +109,35 @@ function isListedFor(caller: Caller, owner: string | null): boolean {
 
 type KeepAlives = Stream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
 
-/** Does not wait for one renewal before the next, so that many of them are committed together. */
+/**
+ * Leases do not wait for each other, so that many renewals are committed together.
+ *
+ * The Go client repeats a renewal twice a second until it has a response, so a slow member would get ever more work.
+ * Therefore the repeats that arrive during a renewal share the next one. The running one may be older than they are.
+ */
 export async function keepAlive(call: GrpcCall, stream: KeepAlives): Promise<void> {
-  const pending = new Set<Promise<unknown>>();
+  const running = new Map<bigint, { waiting: number; done?: Promise<void> }>();
+  const renewForAll = async (id: bigint, requests: { waiting: number }): Promise<void> => {
+    try {
+      while (requests.waiting > 0) {
+        const count = requests.waiting;
+        requests.waiting = 0;
+        const response = await renew(call, id);
+        for (let sent = 0; sent < count; sent += 1) stream.send(response);
+      }
+    } catch (error) {
+      stream.end(toEtcdError(error, call.headers));
+    }
+    running.delete(id);
+  };
   for await (const { id } of stream.requests) {
-    const renewal = renew(call, id)
-      .then((response) => stream.send(response))
-      .catch((error: unknown) => stream.end(toEtcdError(error, call.headers)))
-      .finally(() => pending.delete(renewal));
-    pending.add(renewal);
+    const requests = running.get(id) ?? { waiting: 0 };
+    requests.waiting += 1;
+    running.set(id, requests);
+    requests.done ??= renewForAll(id, requests);
     if (isBlocked(stream)) await drained(stream);
   }
-  await Promise.all(pending);
+  await Promise.all(running.values().map(({ done }) => done));
 }
 
 async function renew({ caller }: GrpcCall, id: bigint): Promise<Sendable<LeaseKeepAliveResponse>> {

@@ -10,6 +10,7 @@ import { consumedBy, readKeys } from "../common/keys/consumer-keys.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
+import { WatchTurns } from "../../serving/overload/turns.ts";
 import { whenThereIsRoom } from "../../serving/overload/waiting.ts";
 import { WatchedNames } from "../../serving/follow/watched-names.ts";
 import { firstWatchable, revisionToResume } from "./compaction.ts";
@@ -24,7 +25,7 @@ import {
   type WatchResponse,
 } from "./messages.ts";
 import { bytesOf, keyValueOf, rangeOf } from "./names.ts";
-import { mustSeeRange } from "./rights.ts";
+import { mustSeeRange, policies } from "./rights.ts";
 import { intMax, type Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 
 type WatchStream = Stream<WatchRequest, WatchResponse>;
@@ -42,9 +43,11 @@ export async function watch(call: GrpcCall, stream: WatchStream): Promise<void> 
   output.on("drain", () => watches.resume());
   subscription.waitInDrains(watches);
   for await (const { create, cancel, progress } of requests) {
-    // The client may come from a member that is further than this one.
-    if (create !== null)
+    if (create !== null) {
+      await caller.core.shared(WatchTurns).enter(policies.watch.priority, performance.now());
+      // The client may come from a member that is further than this one.
       await caller.read({ consistency: isFarAhead(caller, create) ? "linearizable" : "local" });
+    }
     if (subscription.isOver) return;
     if (create !== null) await whenThereIsRoom(caller, () => subscription.isOver || watches.create(create));
     if (cancel !== null) watches.cancel(cancel.watchId);

@@ -260,10 +260,20 @@ export class Subscriptions {
     return moved;
   }
 
+  /** Ends up to `count` subscriptions, because the member is about to stop. Returns how many are left. */
+  endSome(count: number): number {
+    const end = { cause: "stopping", error: stopping() } as const;
+    const open = this.#all().filter(({ isOver }) => !isOver);
+    open.sort(
+      (left, right) => Number(right.options.isUrgent ?? false) - Number(left.options.isUrgent ?? false),
+    );
+    for (const subscription of open.splice(0, count)) subscription.end(end);
+    return open.length;
+  }
+
   stop(): void {
     this.#isStopped = true;
-    const end = { cause: "stopping", error: stopping() } as const;
-    for (const subscription of this.#all()) subscription.end(end);
+    this.endSome(Infinity);
   }
 
   #all(): readonly OpenSubscription[] {

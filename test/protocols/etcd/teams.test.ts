@@ -1,6 +1,7 @@
 /** Limited tokens at etcd's port. test/guarantees has what holds for every protocol. */
 
 import { expect, test, vi } from "vitest";
+import type { RenewalResult } from "../../../src/cluster/replica/registry-member.ts";
 import { aToken, aWorld } from "../../guarantees/world.ts";
 import { EtcdClient } from "../../support/etcd-client.ts";
 
@@ -165,4 +166,17 @@ test("a keep-alive may take as long as the TTL of its lease before its stream en
   renewals.send({ id });
   await renewals.next();
   expect(renewLease).toHaveBeenCalledWith(expect.anything(), 20_000);
+});
+
+test("keep-alives that are repeated during a renewal share the next one, and each gets a response", async () => {
+  const { a, member } = await twoTeams();
+  const [slow, other] = [await a.ask("leaseGrant", { ttl: 20 }), await a.ask("leaseGrant", { ttl: 30 })];
+  const first = Promise.withResolvers<RenewalResult>();
+  const renewLease = vi.spyOn(member, "renewLease").mockReturnValueOnce(first.promise);
+  const renewals = a.keepAlive();
+  for (const { id } of [slow, slow, slow, slow, other]) renewals.send({ id });
+  expect(await renewals.next()).toMatchObject({ id: other.id, ttl: 30 });
+  first.resolve({ ok: true, incarnation: 1, ttlMs: 19_000 });
+  for (const ttl of [19, 20, 20, 20]) expect(await renewals.next()).toMatchObject({ id: slow.id, ttl });
+  expect(renewLease).toHaveBeenCalledTimes(3);
 });

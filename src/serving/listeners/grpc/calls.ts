@@ -33,7 +33,8 @@ export function openCall(
     subscription.onEnd((end) => {
       if (end.cause === "closed") return;
       // First, or the client would open its next call on the same connection.
-      if (end.cause === "cutOff" || end.cause === "moved") incoming.closeConnection();
+      if (end.cause === "cutOff" || end.cause === "moved" || end.cause === "stopping")
+        incoming.closeConnection();
       incoming.end(errorOf(protocol, end.error, headers));
     });
     return subscription;

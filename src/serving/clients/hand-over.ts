@@ -1,0 +1,28 @@
+/**
+ * A stopping member sends its clients to the others at a pace. If all left at once, their handshakes and new watches would
+ * delay the renewals there. They would also return to the restarted member together, just when the next one stops.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Subscriptions } from "../follow/subscriptions.ts";
+
+/** So many leave at once, so a member with few clients does not wait. */
+export const atOnce = 100;
+
+const stepMs = 100;
+
+/** 300 a second. Each client that moves costs the other members a few milliseconds. */
+const perStep = 30;
+
+/** Resolves when no subscription is left. The pace rises if that would take longer than `withinMs`. */
+export async function handOver(
+  subscriptions: Pick<Subscriptions, "endSome">,
+  withinMs: number,
+): Promise<void> {
+  const endMs = performance.now() + withinMs;
+  for (let left = subscriptions.endSome(atOnce); left > 0;) {
+    await sleep(Math.min(stepMs, Math.max(0, endMs - performance.now())));
+    const steps = 1 + Math.floor((endMs - performance.now()) / stepMs);
+    left = subscriptions.endSome(steps > 1 ? Math.max(perStep, Math.ceil(left / steps)) : Infinity);
+  }
+}

@@ -1,0 +1,72 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { etcdServer } from "../../../src/protocols/etcd/server.ts";
+import { atOnce } from "../../../src/serving/clients/hand-over.ts";
+import type { MemberCore } from "../../../src/serving/core.ts";
+import { policies } from "../../../src/serving/policy.ts";
+import { noOutput } from "../../../src/serving/request.ts";
+import { serve } from "../../protocols/native/harness.ts";
+import { EtcdClient } from "../../support/etcd-client.ts";
+import { advanceDuring, restoreClock, stopClock } from "../../support/fake-clock.ts";
+import { aRequest, localCore } from "../../support/local-core.ts";
+
+beforeEach(stopClock);
+afterEach(restoreClock);
+
+/** The list grows by the time at which each subscription ends, since this call. */
+function subscribe(core: MemberCore, count: number): readonly number[] {
+  const [endsMs, startMs] = [[] as number[], performance.now()];
+  for (let i = 0; i < count; i += 1)
+    core
+      .identify(aRequest(noOutput), policies.anyToken)
+      .subscribe()
+      .onEnd(({ cause }) => cause === "stopping" && endsMs.push(performance.now() - startMs));
+  return endsMs;
+}
+
+test("a member with few clients hands them over without any wait", async () => {
+  const { core } = localCore();
+  const endsMs = subscribe(core, atOnce);
+  await core.handOver(5_000);
+  expect(endsMs).toEqual(Array.from({ length: atOnce }, () => 0));
+});
+
+test.for([
+  { count: 1_000, lastMs: 3_000, mostInSecond: 400 },
+  { count: 10_000, lastMs: 5_000, mostInSecond: 2_100 },
+])("$count clients leave evenly, and the last after $lastMs ms", async ({ count, lastMs, mostInSecond }) => {
+  const { core } = localCore();
+  const endsMs = subscribe(core, count);
+  await Promise.all([core.handOver(5_000), vi.advanceTimersByTimeAsync(10_000)]);
+  expect([endsMs.length, endsMs.at(-1)]).toEqual([count, lastMs]);
+  for (const ofSecond of Map.groupBy(endsMs, (ms) => Math.floor(ms / 1_000)).values())
+    expect(ofSecond.length).toBeLessThanOrEqual(mostInSecond);
+});
+
+test("streams of renewals leave before watches", async () => {
+  const { core } = localCore();
+  const urgent = core.identify(aRequest(noOutput), policies.anyToken).subscribe({ isUrgent: true });
+  subscribe(core, 2 * atOnce);
+  const handedOver = core.handOver(5_000);
+  expect(urgent.isOver).toBe(true);
+  await advanceDuring(handedOver);
+});
+
+test("a client is served until its turn, and cannot come back afterwards", async () => {
+  const { core, server } = await serve();
+  const listen = { host: "127.0.0.1", port: 0 };
+  const url = `http://127.0.0.1:${await server.openProtocol(listen, (shared) => etcdServer(shared, []))}`;
+  const [client, key] = [new EtcdClient(url), Buffer.from("a")];
+  const watch = client.watch();
+  watch.send({ create: { key } });
+  await watch.next();
+  // The newest leave first.
+  subscribe(core, atOnce);
+
+  const handedOver = server.handOver(5_000);
+  await client.ask("put", { key });
+  expect((await watch.next()).events).toHaveLength(1);
+  await expect(new EtcdClient(url).ask("range", { key })).rejects.toThrow(/ECONNREFUSED|canceled/);
+  await advanceDuring(handedOver);
+  await expect(watch.next()).rejects.toMatchObject({ code: 14 });
+  await expect.poll(() => client.isClosed).toBe(true);
+});
