@@ -137,7 +137,7 @@ export async function keepAlive(call: GrpcCall, stream: KeepAlives): Promise<voi
     requests.done ??= renewForAll(id, requests);
     if (isBlocked(stream)) await drained(stream);
   }
-  await Promise.all(running.values().map(({ done }) => done));
+  for (const { done } of running.values()) await done;
 }
 
 async function renew({ caller }: GrpcCall, id: bigint): Promise<Sendable<LeaseKeepAliveResponse>> {

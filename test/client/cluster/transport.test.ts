@@ -27,7 +27,9 @@ async function aStalledRequest() {
   while (timers.size === 0) await Promise.resolve();
   const stall = (): void => {
     nowMs += 10_000;
-    for (const run of [...timers]) if (timers.delete(run)) run();
+    const due = [...timers];
+    timers.clear();
+    for (const run of due) run();
   };
   return { response, stall };
 }
