@@ -43,15 +43,55 @@ test("a doubled slash reads and writes the key with a single one", async () => {
   expect(await keys()).toEqual(["app/new"]);
 });
 
-test("keys that are stored with a doubled slash stay reachable, and new keys join their folder", async () => {
+test("keys that are stored with a doubled slash stay reachable, and new keys get single slashes", async () => {
   const { ask, keys } = await serveKeys("/x", "q//r", "q/r", "q/s");
   for (const name of ["/x", "q//r", "q/r"]) expect((await ask("GET", `//kv/${name}?raw`)).text).toBe(name);
   expect((await ask("GET", "/kv/q//s?raw")).text).toBe("q/s");
   await ask("PUT", "/kv/q//new");
   await ask("DELETE", "/kv/q//r");
-  expect((await ask("GET", "/kv/q//?keys")).json).toEqual(["q//new"]);
-  await ask("DELETE", "/kv/q//?recurse");
-  expect(await keys()).toEqual(["/x", "q/r", "q/s"]);
+  expect((await ask("GET", "/kv/q//?keys")).json).toEqual(["q/new", "q/r", "q/s"]);
+  await ask("DELETE", "/kv//?recurse");
+  expect(await keys()).toEqual(["q/new", "q/r", "q/s"]);
+});
+
+test("a list has the keys of both spellings, each once", async () => {
+  const { ask } = await serveKeys("/q/a/old", "/other", "q//old", "q//b/old");
+  await ask("PUT", "/kv//q/new");
+  const list = async (path: string): Promise<unknown> =>
+    (await ask("GET", `/kv/${path}?keys&separator=/`)).json;
+  expect(await list("/q/")).toEqual(["/q/a/", "q//", "q/new"]);
+  expect(await list("q//")).toEqual(["q//b/", "q//old", "q/new"]);
+  expect((await ask("GET", "/kv/q//?keys", "double")).json).toEqual(["q//b/old", "q//old"]);
+});
+
+test.each(["PUT", "DELETE"])(
+  "a blocking list does not miss a %s under its other spelling",
+  async (method) => {
+    const { ask } = await serveKeys("/q/old", "q/new");
+    const { index } = await ask("GET", "/kv//q/?keys");
+    await ask(method, "/kv//q/new");
+    expect((await ask("GET", `/kv//q/?keys&index=${index}&wait=1m`)).index).toBeGreaterThan(index);
+  },
+);
+
+const spellings = ["q/r/lock", "/q/r/lock", "q//r/lock", "//q/r///lock"];
+
+test.each(
+  [["/other", "q//other"], ...spellings.map((name) => [name]), spellings].map((stored) => ({ stored })),
+)("a lock has one holder under all spellings, with the stored keys $stored", async ({ stored }) => {
+  const { lockAs } = await serveKeys(...stored);
+  const [holder, other] = [await lockAs("admin"), await lockAs("admin")];
+  for (const [i, path] of spellings.entries()) {
+    expect(await holder(path)).toBe(true);
+    for (const again of spellings) expect(await other(again)).toBe(false);
+    expect(await holder(spellings.at(i - 1)!, "release")).toBe(true);
+  }
+});
+
+test("locks with similar names do not wait for each other", async () => {
+  const names = ["/q/r", "q//r/", "q//rs", "/q", "q//r/s", "//r", `${"a/".repeat(1_000)}b`];
+  const { lockAs } = await serveKeys(...names);
+  for (const name of names) expect(await (await lockAs("admin"))(name)).toBe(true);
 });
 
 test("a path with an empty segment deletes another tree only if the client follows a redirect", async () => {
@@ -103,13 +143,15 @@ test("tokens that cover different spellings take turns at one lock", async () =>
 });
 
 test.each([
-  ["acquire", "admin", "double"],
-  ["acquire", "double", "admin"],
-  ["cas", "admin", "double"],
-  ["cas", "double", "admin"],
+  ["acquire", "admin", "double", "q//lock"],
+  ["acquire", "double", "admin", "q//lock"],
+  ["acquire", "double", "admin", "q/lock"],
+  ["cas", "admin", "double", "q//lock"],
+  ["cas", "double", "admin", "q//lock"],
 ])(
-  "of two simultaneous %s that choose different spellings, only the first creates its key (%s, %s)",
-  async (verb, ...names) => {
+  "of two simultaneous %s that choose different spellings, only the first creates its key (%s, %s at %s)",
+  async (verb, first, second, secondPath) => {
+    const names = [first, second];
     const { consul, ask, keys, lockAs } = await serveKeys("other");
     const create = (token: string) => async (key: string) =>
       (await ask("PUT", `/kv/${key}?cas=0`, token)).json as unknown;
@@ -120,7 +162,7 @@ test.each([
     consul.member.held = [];
     const results: Promise<unknown>[] = [];
     for (const write of writers) {
-      results.push(write("q//lock"));
+      results.push(write(results.length === 0 ? "q//lock" : secondPath));
       await expect.poll(() => submit.mock.calls.length).toBe(results.length);
     }
     consul.member.release();

@@ -31,7 +31,7 @@ import {
 } from "./entry.ts";
 import { LockDelays } from "./lock-delay.ts";
 import { sessionDataOf } from "./session-data.ts";
-import { storedKey } from "./spelling.ts";
+import { otherSpellings, storedKey } from "./spelling.ts";
 
 /** The names are those of https://developer.hashicorp.com/consul/api-docs/txn#kv-operations */
 export const verbs = [
@@ -54,7 +54,7 @@ export interface Change {
   readonly verb: (typeof verbs)[number];
   /** The bytes of the key, without the root. */
   readonly name: string;
-  /** For a path with a doubled slash: the key that must not get a second holder beside this one. See `isTakenElsewhere`. */
+  /** For a path with a doubled slash: the spelling that was not chosen. See `isTakenElsewhere`. */
   readonly otherSpelling?: string;
   readonly value: Uint8Array;
   readonly flags: bigint;
@@ -117,7 +117,7 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
     );
     // After a conflict this member has applied the transaction, so the next attempt sees the new state.
     [isCurrent, hasLost] = [true, true];
-    const conditions = changes.flatMap((change) => isOtherUnchanged(caller, change));
+    const conditions = changes.flatMap((change) => areRivalsUnchanged(caller, change));
     const revision = await writeIf(caller, compare, success, { conditions });
     return { refused, shown: shown.map((entries) => entries.map(at(revision))), hasWritten: true };
   };
@@ -272,17 +272,19 @@ function find({ view }: Caller, name: string): Entry | null {
   return key === null ? null : entryOf(key);
 }
 
-/** A new lock fails while the other spelling is locked. A `cas` creates no key while the other spelling exists. */
-function isTakenElsewhere(
-  caller: Caller,
-  { verb, otherSpelling, session }: Change,
-  present: Entry | null,
-): boolean {
-  const other = otherSpelling === undefined ? null : storedKey(caller, otherSpelling);
-  if (other === null) return false;
+/** A new lock fails while any other spelling is locked. A `cas` creates no key while the other spelling of its path exists. */
+function isTakenElsewhere(caller: Caller, change: Change, present: Entry | null): boolean {
+  const others = rivalsOf(caller, change).names.flatMap((name) => storedKey(caller, name) ?? []);
   // Also if the same session holds it, because a release frees only one key.
-  if (verb === "lock") return present?.session !== session && isLocked(caller, entryOf(other));
-  return verb === "cas" && present === null;
+  if (change.verb === "lock")
+    return present?.session !== change.session && others.some((key) => isLocked(caller, entryOf(key)));
+  return change.verb === "cas" && present === null && others.length > 0;
+}
+
+/** The other spellings on which the change depends. */
+function rivalsOf(caller: Caller, change: Change): ReturnType<typeof otherSpellings> {
+  if (change.verb === "lock") return otherSpellings(caller, change);
+  return { names: change.otherSpelling === undefined ? [] : [change.otherSpelling], emptyRanges: [] };
 }
 
 /** Whether a session holds the key, or its lock delay has not passed. */
@@ -290,10 +292,17 @@ function isLocked(caller: Caller, entry: Entry): boolean {
   return entry.session !== "" || delayMsOf(caller, entry) > 0;
 }
 
-function isOtherUnchanged(caller: Caller, { otherSpelling }: Change): readonly Comparison[] {
-  if (otherSpelling === undefined) return [];
-  const value = storedKey(caller, otherSpelling)?.modRevision ?? 0;
-  return [{ name: keyRoots.consul + otherSpelling, target: "modRevision", is: "=", value }];
+function areRivalsUnchanged(caller: Caller, change: Change): readonly Comparison[] {
+  const { names, emptyRanges } = rivalsOf(caller, change);
+  const same = { target: "modRevision", is: "=" } as const;
+  return [
+    ...names.map((name) => ({
+      ...same,
+      name: keyRoots.consul + name,
+      value: storedKey(caller, name)?.modRevision ?? 0,
+    })),
+    ...emptyRanges.map((range) => ({ ...same, ...range, value: 0 })),
+  ];
 }
 
 function decide(caller: Caller, change: Change, present: Entry | null): Decision {

@@ -1,6 +1,7 @@
 /**
  * The key that a path means. A path with a doubled slash has two spellings: the written one, and Consul's with single
- * slashes. It means the spelling that is stored, and the written one if both are.
+ * slashes. It means the spelling that is stored, and the written one if both are. A list has the keys of both, and a lock
+ * has one holder among all spellings.
  */
 
 import { hasDoubledSlash, nameWithSingleSlashes } from "../../../base/lib/slashes.ts";
@@ -24,14 +25,15 @@ export function writtenName({ names }: ConsulCall): string {
   return nameBytes(names["key"] ?? "");
 }
 
-export function asWritten(name: string): MeantKey {
+function asWritten(name: string): MeantKey {
   return hasDoubledSlash(name) ? { name, otherSpelling: nameWithSingleSlashes(name) } : { name };
 }
 
 export function meantKey(call: ConsulCall): MeantKey {
   const key = asWritten(writtenName(call));
   const { name, otherSpelling } = key;
-  return otherSpelling === undefined || keepsSlashes(call, name, otherSpelling) ? key : otherKey(key);
+  if (otherSpelling === undefined || keepsSlashes(call, name, otherSpelling)) return key;
+  return { name: otherSpelling, otherSpelling: name };
 }
 
 function keepsSlashes(call: ConsulCall, written: string, single: string): boolean {
@@ -39,14 +41,9 @@ function keepsSlashes(call: ConsulCall, written: string, single: string): boolea
   const has = (range: KeyRange): boolean => Boolean(caller.view.keys(range, { limit: 1 })?.count);
   if (has(rangeOf(call, written))) return true;
   if (has(rangeOf(call, single))) return false;
-  // Neither is stored. The written spelling stays where keys, older members or the token's grant use it.
-  const folder = written.slice(0, `/${written}`.lastIndexOf("//") + 1);
+  // Neither is stored. The written spelling stays where older members or the token's grant use it.
   const isGranted = (name: string): boolean => caller.rights.sees(keyResource(keyRoots.consul + name)!);
-  return (
-    has(prefixRange(keyRoots.consul + folder)) ||
-    hasOlderMember(caller) ||
-    (isGranted(written) && !isGranted(single))
-  );
+  return hasOlderMember(caller) || (isGranted(written) && !isGranted(single));
 }
 
 /**
@@ -56,14 +53,40 @@ function keepsSlashes(call: ConsulCall, written: string, single: string): boolea
 export function keyOfLock(call: ConsulCall, session: string): MeantKey {
   const { caller } = call;
   const key = hasOlderMember(caller) ? asWritten(writtenName(call)) : meantKey(call);
-  if (key.otherSpelling === undefined) return key;
-  const isHeld = ({ name }: MeantKey): boolean =>
-    storedKey(caller, name)?.lease === keyRoots.consul + session;
-  return [key, otherKey(key)].find(isHeld) ?? key;
+  const isHeld = (name: string): boolean => storedKey(caller, name)?.lease === keyRoots.consul + session;
+  const held = [key.name, ...otherSpellings(caller, key).names].find(isHeld);
+  return held === undefined || held === key.name ? key : { name: held };
 }
 
-function otherKey({ name, otherSpelling }: MeantKey): MeantKey {
-  return otherSpelling === undefined ? { name } : { name: otherSpelling, otherSpelling: name };
+/** The search for spellings ends when the names that it has tried add up to this size. It bounds the work for huge names. */
+const searchedBytesMax = 8_192;
+
+/**
+ * Finds the names that differ from this one only in doubled slashes, also those that the token does not cover. Each is
+ * either in `names`, or in one of the `emptyRanges`.
+ */
+export function otherSpellings(
+  { core }: Caller,
+  { name, otherSpelling = name }: MeantKey,
+): { readonly names: readonly string[]; readonly emptyRanges: readonly KeyRange[] } {
+  const single = nameWithSingleSlashes(name);
+  const names = new Set([single, otherSpelling]);
+  const emptyRanges: KeyRange[] = [];
+  /** The beginning of a spelling, up to a segment, and where that segment is in `single`. */
+  const open = [{ start: "", at: 0 }];
+  let bytes = 0;
+  for (const { start, at } of open) {
+    const doubled = prefixRange(`${keyRoots.consul}${start}/`);
+    bytes += doubled.name.length;
+    if (bytes > searchedBytesMax) break;
+    if (core.own.view.keys(doubled, { limit: 1 })?.keys.length) open.push({ start: `${start}/`, at });
+    else emptyRanges.push(doubled);
+    const next = single.indexOf("/", at) + 1;
+    if (next === 0) names.add(start + single.slice(at));
+    else open.push({ start: start + single.slice(at, next), at: next });
+  }
+  names.delete(name);
+  return { names: [...names], emptyRanges };
 }
 
 function hasOlderMember({ member }: Caller): boolean {
@@ -74,6 +97,11 @@ function hasOlderMember({ member }: Caller): boolean {
 export function rangeOf(call: ConsulCall, name: string): KeyRange {
   const stored = keyRoots.consul + name;
   return hasFlag(call, "recurse") || hasFlag(call, "keys") ? prefixRange(stored) : { name: stored };
+}
+
+/** The ranges of both spellings. */
+export function rangesOf(call: ConsulCall, { name, otherSpelling }: MeantKey): readonly KeyRange[] {
+  return (otherSpelling === undefined ? [name] : [name, otherSpelling]).map((one) => rangeOf(call, one));
 }
 
 /** Also if the caller's token does not cover the key. */

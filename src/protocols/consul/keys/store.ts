@@ -1,5 +1,6 @@
 /** Consul's key-value store: https://developer.hashicorp.com/consul/api-docs/kv */
 
+import { compareText } from "../../../base/lib/names.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { readBytes } from "../../../serving/listeners/http/body.ts";
@@ -16,7 +17,7 @@ import { changeKeys, setKey, revisionOf, type Change } from "./change.ts";
 import { EmptyWaits } from "./empty-waits.ts";
 import { entriesOf, entryJson, entryOf, keysIn, nameBytes, nameText, valueBytesMax } from "./entry.ts";
 import { RecentChanges } from "./recent-changes.ts";
-import { keyOfLock, meantKey, rangeOf, writtenName, type MeantKey } from "./spelling.ts";
+import { keyOfLock, meantKey, rangeOf, rangesOf, writtenName, type MeantKey } from "./spelling.ts";
 
 /**
  * Spring keeps the first index of an empty prefix for ever. A client with an index of this age sets its own pace, so it
@@ -31,16 +32,18 @@ export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
     throw wrong("key", "is missing from the path");
   const revision = await revisionAfter(call, asked);
   // The other spelling may have been created during a blocking query.
-  const { name } = meantKey(call);
+  const meant = meantKey(call);
+  const { name } = meant;
   const range = rangeOf(call, name);
   const headers = queryHeaders(call, name === asked.name ? revision : presentRevision(call.caller, range));
-  const keys = keysIn(call.caller.view, range);
-  recordConsumer(call.caller, range);
+  const ranges = rangesToRead(call, meant);
+  const keys = keysInAll(call.caller, ranges);
+  for (const one of ranges) recordConsumer(call.caller, one);
   if (keys.length === 0 && isList && name === "") return json(200, [], headers);
   if (keys.length === 0) return { kind: "whole", status: 404, headers, content: null };
   // Consul accepts the misspelling too.
   const separator = call.query.get("separator") ?? call.query.get("seperator") ?? "";
-  if (isList) return longJson(call, 200, folders(keys, range.name, separator), headers);
+  if (isList) return longJson(call, 200, folders(keys, ranges, separator), headers);
   const entries = entriesOf(keys);
   if (!hasFlag(call, "raw") || range.end !== undefined)
     return longJson(call, 200, entries.map(entryJson), headers);
@@ -48,31 +51,45 @@ export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
   return { kind: "whole", status: 200, headers, content };
 }
 
+/** A list has both spellings, because the keys that a client has written through one prefix may be stored in either. */
+function rangesToRead(call: ConsulCall, key: MeantKey): readonly KeyRange[] {
+  const ranges = rangesOf(call, key);
+  return ranges[0]!.end === undefined ? ranges.slice(0, 1) : ranges;
+}
+
+/** In the order of their names, each once. */
+function keysInAll({ view }: Caller, ranges: readonly KeyRange[]): readonly Key[] {
+  if (ranges.length === 1) return keysIn(view, ranges[0]!);
+  const byName = new Map(ranges.flatMap((range) => keysIn(view, range)).map((key) => [key.name, key]));
+  return [...byName.values()].sort((left, right) => compareText(left.name, right.name));
+}
+
 /**
  * Waits for a change if the client wants it, and gives the revision of the response. For one key it is the key's
  * revision, because libkv sends it back in `cas`. Otherwise the response has all changes up to the revision, which
  * stays the same after a wait that timed out, unless there are no keys.
  */
-async function revisionAfter(call: ConsulCall, { name, otherSpelling }: MeantKey): Promise<number> {
+async function revisionAfter(call: ConsulCall, asked: MeantKey): Promise<number> {
   const { caller } = call;
-  const range = rangeOf(call, name);
+  const range = rangeOf(call, asked.name);
   const seen = seenRevision(call);
   const isWaiting =
     seen !== null && (await catchesUp(call, [anyKey()], () => hasReached(caller, range, seen)));
   if (!isWaiting) return presentRevision(caller, range);
   const changes = caller.core.shared(RecentChanges);
-  const newest = keysIn(caller.view, range).reduce((max, key) => Math.max(max, key.modRevision), -1);
+  const read = rangesToRead(call, asked);
+  const newest = keysInAll(caller, read).reduce((max, key) => Math.max(max, key.modRevision), -1);
   const isEmpty = newest < 0;
   const isOutdated = (): boolean => isEmpty && changes.storeRevision > seen;
   const hasMissed =
-    newest > seen || (keyRevision(caller, range) === null && changes.hasListChanged(range, seen));
+    newest > seen ||
+    (keyRevision(caller, range) === null && read.some((one) => changes.hasListChanged(one, seen)));
   if (hasMissed || (isOutdated() && caller.member.clusterNow() - caller.view.timeOf(seen) >= oldIndexMs))
     return presentRevision(caller, range);
   // As in current Consul, other keys do not end a wait for one absent key once it has begun.
   const followsStore = isOutdated() || (isEmpty && range.end !== undefined);
-  const ranges = otherSpelling === undefined ? [range] : [range, rangeOf(call, otherSpelling)];
   const end = await waitFor(caller, {
-    awaited: ranges.map((one) => selectKeys(one)),
+    awaited: rangesOf(call, asked).map((one) => selectKeys(one)),
     waitMs: call.exchange.startedAtMs + waitMsOf(call) - performance.now(),
     ...(followsStore && { endsEarly: (end) => caller.core.shared(EmptyWaits).add(seen, end) }),
   });
@@ -95,11 +112,16 @@ function keyRevision({ view }: Caller, range: KeyRange): number | null {
 }
 
 /** The names up to the next separator after the prefix, each once. */
-function folders(keys: readonly Key[], prefix: string, separator: string): Iterable<string | undefined> {
+function folders(
+  keys: readonly Key[],
+  ranges: readonly KeyRange[],
+  separator: string,
+): Iterable<string | undefined> {
   const separatorBytes = nameBytes(separator);
   const seen = new Set<string>();
   return keys.values().map(({ name }) => {
-    const end = separator === "" ? -1 : name.indexOf(separatorBytes, prefix.length);
+    const start = Math.max(...ranges.map((range) => (name.startsWith(range.name) ? range.name.length : 0)));
+    const end = separator === "" ? -1 : name.indexOf(separatorBytes, start);
     const whole = end < 0 ? name : name.slice(0, end + separatorBytes.length);
     const text = nameText(whole.slice(keyRoots.consul.length));
     if (seen.has(text)) return undefined;

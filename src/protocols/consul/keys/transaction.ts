@@ -12,7 +12,6 @@ import { fields, textField } from "../go-formats/fields.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
 import { entryJson, nameBytes } from "./entry.ts";
-import { asWritten } from "./spelling.ts";
 import { isFlags } from "./store.ts";
 
 /** As in Consul. */
@@ -44,8 +43,6 @@ export async function transact(call: ConsulCall): Promise<HttpResponse> {
   const changes = parseWith(operations, body).map(({ KV }): Change => ({
     verb: KV.Verb,
     name: nameBytes(KV.Key),
-    // A client may hold this lock through a path, under its other spelling.
-    ...(KV.Verb === "lock" && asWritten(nameBytes(KV.Key))),
     value: Buffer.from(KV.Value, "base64"),
     flags: BigInt(KV.Flags ?? 0),
     revision: revisionOf(KV.Index ?? 0),
