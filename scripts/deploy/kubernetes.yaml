@@ -53,6 +53,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: rollcall
+  # Tells the next Helm upgrade whether it would restart the pods.
+  annotations: { rollcall/pod-checksum: "729d57c7ee805cb6" }
 spec:
   serviceName: rollcall-members
   replicas: 5

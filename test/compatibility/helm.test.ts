@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { expect, test } from "vitest";
+import { expect, test, type TestContext } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { readConfig } from "../../src/base/config/read-config.ts";
 import { needs } from "../support/needs.ts";
@@ -239,7 +239,7 @@ test("of three members, one that is cut off is not ready, so that a drain evicts
   expect(headers({ members: 5 })).toEqual(forReads);
 });
 
-test("an upgrade adds DNS with both protocols, and stops members only once their removal is confirmed", async (context) => {
+async function startHelm(context: TestContext) {
   const { ask, caFile, folder, port } = await startKubernetes(context);
   const env = {
     PATH: process.env["PATH"],
@@ -262,6 +262,11 @@ test("an upgrade adds DNS with both protocols, and stops members only once their
       ],
       { env, stdio: "pipe" },
     );
+  return { ask, upgrade };
+}
+
+test("an upgrade adds DNS with both protocols, and stops members only once their removal is confirmed", async (context) => {
+  const { ask, upgrade } = await startHelm(context);
   const replicas = async (): Promise<number> =>
     (await ask("GET", "/apis/apps/v1/namespaces/default/statefulsets/rollcall")).spec.replicas;
 
@@ -280,4 +285,44 @@ test("an upgrade adds DNS with both protocols, and stops members only once their
   upgrade("members=3", removed);
   expect(await replicas()).toBe(3);
   expect(() => upgrade("members=5", removed)).toThrow("Delete its claim data-rollcall-3");
+});
+
+test("an upgrade is refused only if its rollout would take the quorum, and a repair can override that once", async (context) => {
+  const { ask, upgrade } = await startHelm(context);
+  const pods = "/api/v1/namespaces/default/pods";
+  await ask("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
+  /** No controller runs, so the test says which pods are ready. */
+  const setReady = async (...ready: readonly number[]): Promise<void> => {
+    await ask("DELETE", pods);
+    for (const i of ready) {
+      const spec = { containers: [{ name: "rollcall", image: "rollcall" }] };
+      const pod = await ask("POST", pods, { metadata: { name: `rollcall-${i}` }, spec });
+      const status = { conditions: [{ type: "Ready", status: "True" }] };
+      await ask("PUT", `${pods}/rollcall-${i}/status`, { ...pod, status });
+    }
+  };
+  let round = 0;
+  const restart = (...values: readonly string[]): unknown =>
+    upgrade("members=3", `podAnnotations.round=r${(round += 1)}`, ...values);
+
+  upgrade("members=3");
+  await setReady(1, 2);
+  expect(() => restart()).toThrow(/rollcall-0 is not ready.*acceptOutageInRevision=2/);
+  expect(() => upgrade("members=3", "image=rollcall:other")).toThrow("quorum");
+  restart("acceptOutageInRevision=2");
+  expect(() => restart("acceptOutageInRevision=2")).toThrow("acceptOutageInRevision=3");
+  restart("partition=3");
+  const samePods = `podAnnotations.round=r${round}`;
+  expect(() => upgrade("members=3", samePods)).toThrow("quorum");
+  upgrade("members=3", samePods, "partition=3", "serviceAnnotations.team=infra");
+
+  for (const ready of [[0, 1, 2], [0, 1], [2]]) {
+    await setReady(...ready);
+    restart();
+  }
+  restart("members=5");
+  await setReady(1, 2, 3, 4);
+  restart("members=5");
+  await setReady(0, 3, 4);
+  expect(() => restart("members=5")).toThrow("rollcall-1 and rollcall-2 are not ready");
 });

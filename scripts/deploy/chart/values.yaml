@@ -15,6 +15,9 @@ readyFor: ""
 # How many members keep their image in an upgrade. With 1 you can roll back without data loss: src/manual/upgrades.md.
 partition: 0
 
+# Helm refuses an upgrade that would take the quorum while pods are down. The refusal names the revision to set here.
+acceptOutageInRevision: 0
+
 # The secret with tls.crt, tls.key, ca.crt and tokens.json. Default: the name of the release.
 secret: ""
 

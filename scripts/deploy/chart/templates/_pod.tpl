@@ -5,6 +5,11 @@ chart did not have, so their defaults are in the templates. */}}
 {{- .Values.image }}{{ if not (contains ":" (base .Values.image)) }}:{{ .Chart.AppVersion }}{{ end }}
 {{- end }}
 
+{{/* Leaves out the image, so that a release changes only the image in kubernetes.yaml. */}}
+{{- define "rollcall.podChecksum" }}
+{{- include "rollcall.memberPod" . | replace (include "rollcall.image" .) "" | fromYaml | toJson | sha256sum | trunc 16 }}
+{{- end }}
+
 {{- define "rollcall.placement" }}
 {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
 {{- with index $.Values $field }}

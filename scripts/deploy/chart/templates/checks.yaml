@@ -8,7 +8,8 @@
 {{- end }}
 
 {{- /* A voter whose pod is gone still counts for the quorum. */}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "replicas" 0 | int }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $running := $set | dig "spec" "replicas" 0 | int }}
 {{- $surplus := list }}
 {{- range $i := untilStep $members $running 1 }}
 {{- $surplus = append $surplus (printf "%s-%d" $.Release.Name $i) }}
@@ -16,6 +17,39 @@
 {{- range $surplus }}
 {{- if not (has . $.Values.removedMembers) }}
 {{- fail (printf "members=%d would stop voters, and the cluster could lose its quorum. First run `rollcall members remove` for %s. Then add --set 'removedMembers={%s}'." $members (join " and " $surplus) (join "," $surplus)) }}
+{{- end }}
+{{- end }}
+
+{{- /*
+A rollout goes from the highest pod down. It waits for the pods above the one that it restarts, and ignores those below:
+https://github.com/kubernetes/kubernetes/issues/96218. The override names one revision, or --reuse-values would keep it in force.
+*/}}
+{{- if and (lt ($set | dig "status" "readyReplicas" 0 | int) $running) (ne (int .Values.acceptOutageInRevision) .Release.Revision) }}
+{{- $partition := int .Values.partition }}
+{{- $restarts := or
+  (ne ($set | dig "metadata" "annotations" "rollcall/pod-checksum" "") (include "rollcall.podChecksum" .))
+  (ne (first $set.spec.template.spec.containers).image (include "rollcall.image" .))
+  (lt $partition ($set | dig "spec" "updateStrategy" "rollingUpdate" "partition" 0 | int)) }}
+{{- if $restarts }}
+{{- $voters := min $members $running | int }}
+{{- $down := list }}
+{{- $downDuringRestart := list }}
+{{- range $i := until $voters }}
+{{- $name := printf "%s-%d" $.Release.Name $i }}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace $name }}
+{{- $isReady := false }}
+{{- range $pod | dig "status" "conditions" list }}
+{{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}{{ $isReady = true }}{{ end }}
+{{- end }}
+{{- if not $isReady }}{{ $down = append $down $name }}
+{{- else if ge $i $partition }}{{ $downDuringRestart = $down }}
+{{- end }}
+{{- end }}
+{{- /* A cluster that has lost its quorum already can only gain. */}}
+{{- $tolerated := div (sub $voters 1) 2 }}
+{{- if and $downDuringRestart (eq (len $downDuringRestart) $tolerated) (eq (len $down) $tolerated) }}
+{{- fail (printf "This upgrade would restart another member while %s %s not ready, and the cluster would lose its quorum. Try again when all pods are ready. If this upgrade is the repair, accept that writes stop during each restart: add --set acceptOutageInRevision=%d." (join " and " $down) (ternary "is" "are" (eq (len $down) 1)) .Release.Revision) }}
+{{- end }}
 {{- end }}
 {{- end }}
 

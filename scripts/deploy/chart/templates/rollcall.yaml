@@ -1,7 +1,4 @@
-{{- $hasBackups := or .Values.backups.existingClaim .Values.backups.storage }}
-{{- $selector := dict "matchLabels" (dict "app" .Release.Name) }}
-{{- $service := .Values.service | default dict }}
-{{- $readyFor := .Values.readyFor | default (ternary "reads" "writes" (ge (int .Values.members) 5)) -}}
+{{- $service := .Values.service | default dict -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -72,6 +69,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ .Release.Name }}
+  # Tells the next Helm upgrade whether it would restart the pods.
+  annotations: { rollcall/pod-checksum: {{ include "rollcall.podChecksum" . | quote }} }
 spec:
   serviceName: {{ .Release.Name }}-members
   replicas: {{ .Values.members }}
@@ -80,6 +79,10 @@ spec:
   updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: {{ .Values.partition }} } }
   selector: { matchLabels: { app: {{ .Release.Name }} } }
   template:
+{{- block "rollcall.memberPod" . }}
+{{- $hasBackups := or .Values.backups.existingClaim .Values.backups.storage }}
+{{- $selector := dict "matchLabels" (dict "app" .Release.Name) }}
+{{- $readyFor := .Values.readyFor | default (ternary "reads" "writes" (ge (int .Values.members) 5)) }}
     metadata:
       labels: {{- include "rollcall.labels" (list $ "member" .Values.podLabels $selector.matchLabels) | nindent 8 }}
       annotations: {{- include "rollcall.overridden" (list (dict "kubectl.kubernetes.io/default-container" "rollcall") .Values.podAnnotations) | nindent 8 }}
@@ -198,6 +201,7 @@ spec:
 {{- end }}
 {{- range $.Values.extraVolumes }}
         - {{ toJson . }}
+{{- end }}
 {{- end }}
   volumeClaimTemplates:
     - metadata:
