@@ -25,10 +25,12 @@ import {
   encodePromiseResponse,
   encodePromiseQuestion,
   identityPath,
+  paddingBytes,
   promisePath,
   readIdentity,
   readPromiseResponse,
   readPromiseQuestion,
+  withPadding,
   withRestore,
 } from "./wire/bootstrap-wire.ts";
 
@@ -129,6 +131,7 @@ export function bootstrapRoutes(options: BootstrapRoutesOptions): readonly PeerR
   const sendIdentity = (exchange: PeerExchange): void => {
     const current = handler();
     if (current === null) exchange.refuse(notReady);
+    else if (exchange.query.has(withPadding)) exchange.end(Buffer.alloc(paddingBytes));
     else exchange.end(encodeIdentity(current.identity(), exchange.query.has(withRestore)));
   };
 

@@ -3,16 +3,20 @@
 import { X509Certificate } from "node:crypto";
 import { closedByOtherSide, connectionFailure } from "../../base/lib/connection-failure.ts";
 import { hostOfUrl } from "../../base/lib/host-and-port.ts";
+import { readBody } from "../../base/net/read-body.ts";
 import type { Member } from "../raft/types.ts";
 import type { ProbeFailure } from "../replica/ports.ts";
 import { Pool, type Dialer, type DialFailure, type Resolver } from "./dialer.ts";
 import type { Handshake } from "./handshake.ts";
 import type { TransportLimits } from "./limits.ts";
 import { forServers } from "./peer-server.ts";
-import { identityPath } from "./wire/bootstrap-wire.ts";
+import { identityPath, paddingBytes, withPadding } from "./wire/bootstrap-wire.ts";
 
-/** The request takes several packets, so it fails where a wrong MTU loses log entries and lets heartbeats pass. */
-const path = `${identityPath}?padding=${"x".repeat(4_000)}`;
+/**
+ * Request and response take several packets, so they fail where a wrong MTU loses log entries and lets heartbeats pass.
+ * Only the response can fill a jumbo frame, because members accept 8 kB of headers.
+ */
+const path = `${identityPath}?${withPadding}&padding=${"x".repeat(4_000)}`;
 
 /** "TLS client authentication" (RFC 5280, 4.2.1.12). */
 const forClients = "1.3.6.1.5.5.7.3.2";
@@ -78,8 +82,12 @@ export class PeerProbe {
     return new Promise((resolve) => {
       this.#dialer.ask(question, {
         onResponse: (response, responder) => {
-          response.destroy();
-          resolve(otherThan(member, clusterId, responder, url));
+          readBody(response, { bytesMax: paddingBytes, timeoutMs: question.timeoutMs }, (failure) => {
+            response.destroy();
+            const detail = `${member.id} at ${url} began a response of ${paddingBytes} bytes, and the rest did not arrive`;
+            const cutOff = failure === null ? null : ({ cause: "connection", detail } as const);
+            resolve(otherThan(member, clusterId, responder, url) ?? cutOff);
+          });
         },
         onFailure: (failure) => resolve(this.#explained(failure)),
       });

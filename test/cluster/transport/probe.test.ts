@@ -1,8 +1,10 @@
 /** Probes find the faults that open connections hide, and name their cause. */
 
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { connect, createServer, type AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
 import type { ProbeFailure } from "../../../src/cluster/replica/ports.ts";
 import { StreamOrigins } from "../../../src/cluster/transport/stream-origins.ts";
 import { certificatesFor } from "../../support/certificates.ts";
@@ -79,6 +81,33 @@ test.each([
     .toContainEqual(expect.objectContaining({ from: "n1", incarnation: "n2-first" }));
   expect(n1.network.foreignCalls()).toEqual([]);
 });
+
+test.each([
+  [8_950, { cause: "connection", detail: expect.stringContaining("did not arrive") }],
+  [Infinity, null],
+])(
+  "a probe fails only if a response stops short of a jumbo frame: after %d bytes",
+  async (bytesMax, failure) => {
+    const [n1, n2] = [await startPeer("n1"), await startPeer("n2")];
+    const path = createServer((socket) => {
+      const onward = connect(n2.port, "127.0.0.1");
+      let left = bytesMax;
+      onward.on("data", (bytes: Buffer) => {
+        if (left <= 0) return;
+        socket.write(bytes.subarray(0, left));
+        left -= bytes.length;
+        if (left <= 0) socket.end();
+      });
+      socket.on("close", () => onward.destroy()).pipe(onward);
+      for (const one of [socket, onward]) one.on("error", () => {});
+    });
+    await once(path.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void path.close());
+    const peerUrl = `http://127.0.0.1:${(path.address() as AddressInfo).port}`;
+    n1.network.setPeers([{ ...n2.member, peerUrl }]);
+    expect(await probe(n1, n2)).toEqual(failure);
+  },
+);
 
 test("two addresses that take a stream from each other are a copy, and a member that moves is not", () => {
   const origins = new StreamOrigins();

@@ -20,6 +20,10 @@ export const bootstrapBytesMax = 256 * 1024;
 export const identityPath = "/peer/identity";
 export const promisePath = "/peer/bootstrap/promise";
 
+/** With this in the query, a probe gets more than a jumbo frame of zeros instead of the identity. Releases before 1.4 ignore it. */
+export const withPadding = "padded";
+export const paddingBytes = 16_384;
+
 /** With this in the query, an identity also has the seed and the standing. Releases before 1.4 would refuse those fields. */
 export const withRestore = "restore";
 
