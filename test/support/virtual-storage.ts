@@ -114,6 +114,13 @@ export class VirtualLog implements LogStore {
     });
   }
 
+  probe(done: StorageDone): void {
+    this.#enqueue(
+      (failure) => done(failure?.kind === "failed" ? failure : null),
+      () => {},
+    );
+  }
+
   oldestPendingMs(nowMs: number): number {
     return this.#isBusy ? nowMs - this.#busySinceMs : 0;
   }

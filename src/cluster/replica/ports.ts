@@ -62,6 +62,8 @@ export interface LogStore {
   reset(base: LogBase, keepTail: boolean, done: StorageDone): void;
   /** Records that this member has recovered what its disk had lost. */
   markRecovered(done: StorageDone): void;
+  /** Makes a small write durable that changes nothing, to show whether the disk works. A lack of space does not fail it. */
+  probe(done: StorageDone): void;
   /** How long the oldest unfinished write has been waiting for the disk, milliseconds; 0 when idle. */
   oldestPendingMs(nowMs: number): number;
 }

@@ -179,3 +179,27 @@ test("a follower that has died is called down before any of its connections is b
   const known = cluster.weaknessesAt(leader).filter(({ cause }) => cause !== "unknown");
   expect(known).toMatchObject([{ member: dead.id, cause: "down" }]);
 });
+
+test("a disk that hangs in an idle cluster lowers the number until it works again", () => {
+  const cluster = new Cluster(1, 3);
+  const follower = cluster.running.find((member) => member !== cluster.leader)!;
+  follower.diskQueue.isHung = true;
+  cluster.pass(noticedMs);
+  expect(cluster.weaknessesAt(cluster.leader)).toMatchObject([{ member: follower.id, cause: "disk" }]);
+  follower.diskQueue.heal();
+  cluster.pass(2_000);
+  expect(cluster.toleratedAt(cluster.leader)).toBe(1);
+});
+
+test.each([
+  ["hangs", { isHung: true }, [{ peer: null, cause: "disk" }]],
+  ["fails", { failsNext: true }, [{ peer: null, cause: "disk" }]],
+  ["is full, which loses nothing,", { isFull: true }, []],
+])("an idle member whose disk %s is judged by a write of this moment", async (_, fault, expected) => {
+  const cluster = new Cluster(1, 3);
+  const follower = cluster.running.find((member) => member !== cluster.leader)!;
+  Object.assign(follower.diskQueue, fault);
+  const found = follower.replica!.confirmWeaknesses();
+  cluster.pass(2_500);
+  expect(await found).toMatchObject(expected);
+});

@@ -37,11 +37,24 @@ export class PersistQueue {
   #temporaryFailure: StorageFailure | null = null;
   /** Counts these restarts: a job that completes late, from before a restart, is ignored. */
   #round = 0;
+  #writtenAtMs: number;
 
   constructor(options: ReplicaOptions, driver: RaftDriver, measurements: Measurements) {
     this.#options = options;
     this.#driver = driver;
     this.#measurements = measurements;
+    this.#writtenAtMs = options.ports.clock.monotonicMs();
+  }
+
+  /** When the last write became durable, or else when the log was opened. */
+  get writtenAtMs(): number {
+    return this.#writtenAtMs;
+  }
+
+  /** Tries the disk, unless a write has finished since then or is under way. A disk shows its faults only in writes. */
+  probeUnlessWrittenSince(sinceMs: number): void {
+    if (this.#writtenAtMs < sinceMs && this.#unfinished.length === 0)
+      this.add(null, (done) => this.#options.ports.log.probe(done));
   }
 
   /** The failure that the queue waits to end; null while it writes. */
@@ -83,6 +96,7 @@ export class PersistQueue {
     const { clock } = this.#options.ports;
     this.#unfinished.shift();
     this.#durableSeq = job.seq;
+    this.#writtenAtMs = clock.monotonicMs();
     this.#options.observer.persisted(
       job.entries,
       clock.monotonicMs() - startedAtMs,

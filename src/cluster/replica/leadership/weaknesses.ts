@@ -61,6 +61,7 @@ export class Weaknesses {
       if (this.#isConnected(id)) this.#hurriesUntilMs = nowMs + settings.reportIntervalMs;
     }
     this.#mark(nowMs);
+    this.#probeDisk(nowMs - settings.probeEveryReports * settings.reportIntervalMs);
     const pauseMs = settings.reportIntervalMs / hurriedPerInterval;
     if (nowMs > this.#hurriesUntilMs || nowMs - this.#askedAtMs < pauseMs) return [];
     this.#askedAtMs = nowMs;
@@ -93,12 +94,34 @@ export class Weaknesses {
 
   /** The same, from probes of this moment. */
   confirmOwn(done: (weaknesses: readonly Weakness[]) => void): void {
-    this.probes.confirm((found) => done(this.#withOwnFault(found)));
+    this.#confirmDisk((fault) => this.probes.confirm((found) => done(this.#withOwnFault(found, fault))));
   }
 
-  #withOwnFault(ofConnections: readonly Weakness[]): readonly Weakness[] {
+  /** Waits for a write to finish, for at most one interval. That is sooner than the disk counts as hanging. */
+  #confirmDisk(done: (fault: Fault | null) => void): void {
+    const { self, ports, settings } = this.#options;
+    const startedMs = ports.clock.monotonicMs();
+    // However often this is called, the disk is tried only once in a tick.
+    const sinceMs = startedMs - settings.raft.tickMs;
+    this.#probeDisk(sinceMs);
+    const look = (): void => {
+      if (this.#persistQueue.writtenAtMs >= sinceMs || this.#ownFault(self.id) !== null) done(null);
+      else if (ports.clock.monotonicMs() - startedMs < settings.reportIntervalMs)
+        ports.scheduler.after(settings.raft.tickMs, look);
+      else done({ cause: "disk", detail: `the disk of ${self.id} has not finished a write in time` });
+    };
+    look();
+  }
+
+  #probeDisk(sinceMs: number): void {
+    // A member that stops closes its log.
+    if (!this.isStopping && this.#driver.storageFailure === null)
+      this.#persistQueue.probeUnlessWrittenSince(sinceMs);
+  }
+
+  #withOwnFault(ofConnections: readonly Weakness[], ofDisk: Fault | null = null): readonly Weakness[] {
     const member = this.#options.self.id;
-    const fault = this.#ownFault(member);
+    const fault = this.#ownFault(member) ?? ofDisk;
     return fault === null ? ofConnections : [{ member, peer: null, ...fault }, ...ofConnections];
   }
 

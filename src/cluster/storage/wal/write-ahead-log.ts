@@ -80,6 +80,8 @@ interface Job {
    */
   readonly changesWatermark: boolean;
   readonly endsRecovery: boolean;
+  /** The watermark is written again, only to try the disk. */
+  readonly isProbe?: boolean;
   /** The log begins later, so segments may go. */
   readonly dropsSegments: boolean;
   readonly done: StorageDone;
@@ -150,6 +152,10 @@ export class WriteAheadLog implements LogStore {
 
   markRecovered(done: StorageDone): void {
     this.#enqueue([], { ...plainJob, changesWatermark: true, endsRecovery: true, done });
+  }
+
+  probe(done: StorageDone): void {
+    this.#enqueue([], { ...plainJob, isProbe: true, done });
   }
 
   oldestPendingMs(nowMs: number): number {
@@ -249,9 +255,10 @@ export class WriteAheadLog implements LogStore {
       const mustWrite = beginsSegment || this.#closing !== null || jobs.some((job) => job.changesWatermark);
       if (this.#trailing === null && this.#entriesAboveWatermark >= watermarkLagEntries)
         this.#watermarkIsDue = true;
-      if (mustWrite) yield* this.#awaitTrailingWatermark();
+      const writesNow = mustWrite || jobs.some((job) => job.isProbe);
+      if (writesNow) yield* this.#awaitTrailingWatermark();
       if (this.#failure !== null) return this.#failure;
-      if (mustWrite) yield* this.#writeWatermark(jobs, true);
+      if (writesNow) yield* this.#writeWatermark(jobs, mustWrite);
       else if (this.#mayStartWatermark) this.#startTrailingWatermark();
       if (jobs.some((job) => job.dropsSegments)) yield* this.#dropSegments();
       return null;
