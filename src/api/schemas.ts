@@ -614,6 +614,29 @@ const memberSetup = z.strictObject({
 const leaderId = z.string().nullable().describe("The id of the leader. Null if this member knows none.");
 const appliedIndex = z.int().describe("The last log entry that this member has applied.");
 
+const weaknesses = z.array(
+  z.strictObject({
+    member: memberId.describe("The member that does not count, or that cannot open a new connection."),
+    peer: memberId
+      .nullable()
+      .describe("The member that it cannot connect to. Null if the weakness is its own."),
+    cause: z.enum(weaknessCauses).describe("Why. `unknown`: it has not been tried yet."),
+    detail: z.string().describe("The same in words."),
+  }),
+);
+
+const memberChecks = z.array(
+  z.strictObject({
+    name: z.string().describe("What is checked."),
+    ok: z.boolean().describe("Whether the check passes."),
+    detail: z.string().describe("What is wrong, and what to do."),
+    code: (z.string() as z.ZodType<Code>)
+      .optional()
+      .describe("What is wrong, as in `rollcall doctor -o json`."),
+    member: memberId.optional().describe("The member that has the problem, if the check itself is ok."),
+  }),
+);
+
 export const cluster = z
   .strictObject({
     clusterId: z.string().describe("The id of the cluster. A restore makes a new one."),
@@ -629,20 +652,9 @@ export const cluster = z
       .describe(
         "If any voters of this number die now, and every connection must be opened again, writes go on. What is not known does not count.",
       ),
-    weaknesses: z
-      .array(
-        z.strictObject({
-          member: memberId.describe("The member that does not count, or that cannot open a new connection."),
-          peer: memberId
-            .nullable()
-            .describe("The member that it cannot connect to. Null if the weakness is its own."),
-          cause: z.enum(weaknessCauses).describe("Why. `unknown`: it has not been tried yet."),
-          detail: z.string().describe("The same in words."),
-        }),
-      )
-      .describe(
-        "Why the cluster tolerates fewer failures than its size allows. For a learner, it lists only the connections that fail.",
-      ),
+    weaknesses: weaknesses.describe(
+      "Why the cluster tolerates fewer failures than its size allows. For a learner, it lists only the connections that fail.",
+    ),
     members: z
       .array(
         z.strictObject({
@@ -687,21 +699,9 @@ export const cluster = z
         }),
       )
       .describe("All members, also learners."),
-    checks: z
-      .array(
-        z.strictObject({
-          name: z.string().describe("What is checked."),
-          ok: z.boolean().describe("Whether the check passes."),
-          detail: z.string().describe("What is wrong, and what to do."),
-          code: (z.string() as z.ZodType<Code>)
-            .optional()
-            .describe("What is wrong, as in `rollcall doctor -o json`."),
-          member: memberId.optional().describe("The member that has the problem, if the check itself is ok."),
-        }),
-      )
-      .describe(
-        "The checks of the responding member, as in /readyz. `detail` says what is wrong and what to do. A check that is ok may have one too.",
-      ),
+    checks: memberChecks.describe(
+      "The checks of the responding member, as in /readyz. `detail` says what is wrong and what to do. A check that is ok may have one too.",
+    ),
     restoredFrom: z
       .string()
       .optional()
@@ -717,6 +717,22 @@ export const cluster = z
       .optional()
       .describe("At the responding member. Only for a token that may read `cluster`."),
     setup: memberSetup.optional().describe("Of the responding member. Earlier releases leave it out."),
+    asked: z
+      .array(
+        z.strictObject({
+          member: memberId,
+          findings: z
+            .strictObject({
+              checks: memberChecks.describe("Its checks."),
+              weaknesses: weaknesses.describe("The results of its probes. Empty without `Rollcall-Probe`."),
+              setup: memberSetup.optional().describe("Its tokens and gateways."),
+            })
+            .nullable()
+            .describe("What it says about itself. Null if it did not respond."),
+        }),
+      )
+      .optional()
+      .describe("The other members that the header `Rollcall-Ask` names, except those of earlier releases."),
   })
   .meta({ id: "Cluster" });
 

@@ -40,6 +40,7 @@ export type MemberFacts = Pick<
   | "downReason"
   | "clusterNow"
   | "cluster"
+  | "findingsOf"
 >;
 
 /** What concerns all members. The first four need the right to operate the cluster. */

@@ -41,6 +41,10 @@ export class RunningMember {
       ...(query === null && { credentials: core.endingCredentials.report() }),
     }));
     member.setLocalListeners((query) => core.shared(ConfigurationListeners).report(query));
+    member.setLocalFindings((probes, done) => {
+      const confirmed = probes ? core.confirmWeaknesses() : Promise.resolve([]);
+      void confirmed.then((weaknesses) => done({ weaknesses, checks: core.checks(), setup: core.setup }));
+    });
     const startedAtMs = performance.now();
     member.setServingReport(() => ({
       isReady: core.readiness().every(({ ok }) => ok),

@@ -1,7 +1,9 @@
 // `doctor` through `kubectl port-forward`: one member is reached, and the advertised names do not resolve.
 
 import { once } from "node:events";
+import { rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo } from "node:net";
+import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
@@ -41,7 +43,7 @@ test("through a tunnel, doctor tells a healthy pod from one that is down and fro
   const says = async (): Promise<string> => (said = (await doctor()).stdout);
   const healthy = {
     status: 0,
-    stdout: expect.stringMatching(/Found no problem\.\n\nNot asked.*: n\d, n\d\./),
+    stdout: expect.stringMatching(/Found no problem\.\n\nAsked through.*: n\d, n\d\./),
   };
   await expect.poll(() => doctor()).toMatchObject(healthy);
 
@@ -60,6 +62,13 @@ test("through a tunnel, doctor tells a healthy pod from one that is down and fro
 
   expect(await rollcall(["members", "replace", lost.id, "--server", url])).toMatchObject({ status: 0 });
   await expect.poll(() => doctor()).toMatchObject(healthy);
+
+  // Only `lost` itself can know this, and only if it looks now.
+  const canStop = () => rollcall(["check", "can-stop", asked.id, "--server", url]);
+  await expect.poll(canStop).toMatchObject({ status: 0, stdout: expect.not.stringContaining("Not asked") });
+  rmSync(join(lost.settings.dataFolder, "watermark"));
+  expect(await canStop()).toMatchObject({ status: 1 });
+  expect(await says()).toContain(`${lost.id} is not ready`);
 });
 
 test("doctor waits for a slow tunnel for as long as --timeout says", async () => {

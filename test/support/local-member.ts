@@ -241,6 +241,12 @@ export class LocalMember implements RegistryMember {
     );
   }
 
+  setLocalFindings(): void {}
+
+  findingsOf(): ReturnType<RegistryMember["findingsOf"]> {
+    return Promise.resolve(new Map());
+  }
+
   hasJustRestarted(): boolean {
     return this.starting;
   }

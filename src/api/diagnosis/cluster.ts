@@ -487,10 +487,20 @@ function differentVersions({ members }: Cluster): readonly Verdict[] {
 
 /** The response of this member, found by its name or else by its address. Another cluster may use the same names. */
 function viewOf(member: ClusterMember, views: readonly View[], { clusterId }: Cluster): View | undefined {
-  return (
-    views.find(({ cluster }) => cluster?.member === member.id && cluster.clusterId === clusterId) ??
-    views.find(({ url }) => url === member.clientUrl)
-  );
+  const own = views.find(({ cluster }) => cluster?.member === member.id && cluster.clusterId === clusterId);
+  if (own !== undefined) return own;
+  const there = views.find(({ url }) => url === member.clientUrl);
+  if (there?.cluster?.clusterId !== clusterId) return there;
+  // In a container, or behind a load balancer, the address of one member can lead to another.
+  return { url: there.url, cluster: null, why: `${there.cluster.member} answers there`, kind: "unreached" };
+}
+
+/** The members that the cluster hears from, and whose addresses do not lead to them from here. */
+export function unreachedMembers(views: readonly View[], cluster: Cluster): readonly ClusterMember[] {
+  return cluster.members.filter((member) => {
+    const view = viewOf(member, views, cluster);
+    return member.reachable && view?.cluster === null && view.kind === "unreached";
+  });
 }
 
 function inList(names: readonly string[]): string {

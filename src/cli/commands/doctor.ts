@@ -66,13 +66,13 @@ export function define(command: Command): void {
       unread = " Not all services could be read.";
       return [];
     };
-    const [{ cluster, problems: ofCluster, comparison, load, isOutside }, services, ofTeams] =
+    const [{ cluster, problems: ofCluster, comparison, load, isOutside, relayed }, services, ofTeams] =
       await Promise.all([
         examined,
         examineServices(api, namespace).catch(orNone),
         caller.then((rights) => examineTeams(api, rights)),
       ]);
-    const isUnasked = ({ code }: Verdict): boolean => isOutside && code === "member_not_reached";
+    const isUnasked = ({ code }: Verdict): boolean => code === "member_not_reached";
     const notAsked = ofCluster.filter(isUnasked).flatMap(({ member }) => member ?? []);
     const general = [...(await nameLargestUsers(api, ofCluster)), ...ofTeams].filter(
       (one) => !isUnasked(one),
@@ -107,7 +107,7 @@ export function define(command: Command): void {
       : cluster.members.find(({ id }) => id === cluster.member)?.clientUrl;
     const { remarks, notCompared } = comparison;
     const unconfirmed = isToleranceUnknown(cluster) ? unconfirmedInWords(cluster) : "";
-    const hasReservations = [notAsked, splits, remarks, notCompared, unsure, unconfirmed].some(
+    const hasReservations = [relayed, notAsked, splits, remarks, notCompared, unsure, unconfirmed].some(
       ({ length }) => length > 0,
     );
     const text =
@@ -119,6 +119,7 @@ export function define(command: Command): void {
       ...remarks.map((one) => `Remark: ${explained(one, consoleUrl)}`),
       notCompared.join("\n"),
       unconfirmed,
+      relayedInWords(relayed, cluster),
       notAskedInWords(notAsked, cluster),
       services.length > lookedAtMax
         ? `Overrides and traffic splits were checked for ${lookedAtMax} of the services.`
@@ -137,6 +138,7 @@ export function define(command: Command): void {
       problems,
       ...(remarks.length > 0 && { remarks }),
       ...(notCompared.length > 0 && { notCompared }),
+      ...(relayed.length > 0 && { relayed }),
       ...(notAsked.length > 0 && { notAsked }),
       ...(unsure !== "" && { unsureOfCredentials: true }),
       ...(splits.length > 0 && { splits: splits.map(({ doubts: _, ...split }) => split) }),
@@ -162,6 +164,11 @@ async function doubtfulSplits(api: Api, splits: readonly SplitService[]) {
 
 function splitInWords(split: SplitService & { readonly doubts: readonly string[] }): string {
   return [`The traffic split of ${titleOf(split)} may miss its target.`, ...split.doubts].join("\n");
+}
+
+function relayedInWords(ids: readonly string[], { member }: Cluster): string {
+  if (ids.length === 0) return "";
+  return `Asked through ${member}, because the members' own addresses do not work from here: ${ids.join(", ")}.\nIf clients should reach them from here, check the firewall and --advertise.`;
 }
 
 function notAskedInWords(ids: readonly string[], { platform }: Cluster): string {
@@ -191,6 +198,6 @@ function explained({ code, problem, advice }: Verdict, consoleUrl: string | unde
 const help = `
 The worst problem comes first, each with a link to the manual. The exit status is 1 if there is a problem.
 Remarks follow on differences between members that may be deliberate: token files, gateways, and voters on one host.
-Notes follow on learners, on members that a tunnel does not reach, on the busiest clients, on consumers that may not
+Notes follow on learners, on members that are out of reach from here, on the busiest clients, on consumers that may not
 follow a traffic split, and on clients without a token or without TLS. Neither changes the exit status.
 With --timeout, each member gets that long to respond.`;

@@ -9,6 +9,7 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { errorFromResponse } from "../../client/errors.ts";
 import { TransportError } from "../../client/cluster/transport.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { askThroughMember } from "./ask-through.ts";
 import { reasonOf, type Connection } from "./http.ts";
 import { failureInWords } from "./refusals.ts";
 import { survey } from "./survey.ts";
@@ -67,7 +68,9 @@ async function findCanStop(connection: Connection, named: string | undefined): P
       `Name the member to stop, as in: ${rollcall} check can-stop n1`,
     );
   // An operator often restarts members just after a change, which their regular probes have not met yet.
-  const seen = await survey(connection, Math.min(probedResponseMs, timeoutMs), { "rollcall-probe": "now" });
+  const probe = { "rollcall-probe": "now" };
+  const reached = await survey(connection, Math.min(probedResponseMs, timeoutMs), probe);
+  const seen = await askThroughMember(connection, reached, probe);
   const { cluster, views } = seen;
   const id = named ?? views[0]?.cluster?.member;
   if (cluster === null || id === undefined) return { isMet: false, words: problemsOf(seen)[0]!.problem };
@@ -86,6 +89,10 @@ async function findCanStop(connection: Connection, named: string | undefined): P
   const warnings = problemsOf(seen)
     .filter((one) => (one.code === "start_fails" || one.code === "file_lost") && one.member === id)
     .map(({ problem }) => problem);
+  if (seen.tooOld.length > 0)
+    warnings.push(
+      `Not asked: ${seen.tooOld.join(", ")}. Their addresses do not work from here, and earlier releases cannot be asked through another member. A new fault there may not show yet.`,
+    );
   return {
     isMet: true,
     warnings,

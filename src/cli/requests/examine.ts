@@ -19,6 +19,7 @@ import {
 } from "../../api/diagnosis/split.ts";
 import { isAboutRoom, withLargestUsers } from "../../api/diagnosis/usage.ts";
 import type { Verdict } from "../../api/diagnosis/verdict.ts";
+import { askThroughMember } from "./ask-through.ts";
 import type { Api } from "./api.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "../exit-codes.ts";
 import type { Connection } from "./http.ts";
@@ -36,7 +37,7 @@ import { servicePath } from "../../client/cluster/paths.ts";
 /** A member that takes longer to respond is reported as a problem, milliseconds. */
 const responseMs = 800;
 
-/** For a member that is short of CPU. Only its own response says who loads it. */
+/** For a member that is far away, or short of CPU. Only its own response says who loads it. */
 const slowResponseMs = 4_000;
 
 /** With this event-loop lag, a member may need longer than `responseMs`. */
@@ -46,14 +47,16 @@ function mayRespondLate(views: readonly View[], cluster: Cluster): boolean {
   const silent = views
     .filter((view) => view.cluster === null && view.kind === "silent")
     .map(({ url }) => url);
-  // The lag of a very busy member is unknown, because its reports come too late.
   return cluster.members.some(
     ({ clientUrl, eventLoopLagMs, reachable }) =>
-      silent.includes(clientUrl) && (eventLoopLagMs == null ? reachable : eventLoopLagMs >= busyLagMs),
+      silent.includes(clientUrl) && (reachable || (eventLoopLagMs ?? 0) >= busyLagMs),
   );
 }
 
-/** `short`: a slow member is a finding. `longer`: busy members are asked again. `timeout`: each member gets all of it. */
+/**
+ * `short`: a member that is slow or out of reach is a finding. `longer`: a slow one is asked again, and one that is out of
+ * reach is asked through another. `timeout`: the same, but each member gets all of it at once.
+ */
 type Patience = "short" | "longer" | "timeout";
 
 async function surveyWith(connection: Connection, patience: Patience): Promise<Survey> {
@@ -91,13 +94,17 @@ export async function examine(
 ): Promise<{
   /** Whether the members' own addresses do not work from here. */
   readonly isOutside: boolean;
+  /** The members that have responded only through another one. */
+  readonly relayed: readonly string[];
   readonly cluster: Cluster;
   readonly problems: readonly Verdict[];
   readonly comparison: Comparison;
   /** The requests of the members whose load may explain a problem. */
   readonly load: ReadonlyMap<string, Json<"recentRequests">>;
 }> {
-  const seen = await settledSurvey(connection, patience);
+  const reached = await settledSurvey(connection, patience);
+  const seen =
+    patience === "short" ? { ...reached, relayed: [] } : await askThroughMember(connection, reached);
   const problems = problemsOf(seen);
   const load = new Map<string, Json<"recentRequests">>();
   for (const { cluster } of seen.views)
@@ -106,7 +113,7 @@ export async function examine(
   if (seen.cluster !== null) {
     const comparison = compareMembers(seen.views, seen.cluster);
     const isOutside = isFromOutside(seen.views, seen.cluster);
-    return { cluster: seen.cluster, problems, comparison, load, isOutside };
+    return { cluster: seen.cluster, problems, comparison, load, isOutside, relayed: seen.relayed };
   }
   const refusal = seen.views.find((view) => view.cluster === null && view.kind === "refused");
   if (refusal?.cluster === null)

@@ -28,7 +28,7 @@ export async function survey(connection: Connection, waitMs: number, headers: He
   return { views: seen, cluster: bestPicture(seen) };
 }
 
-async function viewFrom(
+export async function viewFrom(
   connection: Connection,
   url: string,
   timeoutMs: number,

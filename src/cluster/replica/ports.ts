@@ -8,6 +8,7 @@
 
 import type { MemberHealth } from "../../api/diagnosis/member.ts";
 import type { ConnectionCause, Weakness } from "../../api/diagnosis/tolerance.ts";
+import type { MemberSetup, ReadinessCheck } from "../../api/types.ts";
 import type { endingReasons } from "../../base/lib/ending-reasons.ts";
 import type { MemoryUse } from "../../api/diagnosis/capacity.ts";
 import type { Message } from "../raft/messages.ts";
@@ -124,8 +125,21 @@ export type PeerRequest =
   /** The response has the clients that the receiver has seen. */
   | { readonly kind: "clients"; readonly query: ClientsQuery }
   | { readonly kind: "listeners"; readonly query: ListenersQuery }
+  /** For an operator who cannot reach the receiver. `probes`: it first tries its disk and its connections. */
+  | { readonly kind: "findings"; readonly probes: boolean }
   /** The response has the receiver's own report. The asker's is read by members of the first release only. */
   | { readonly kind: "report"; readonly report: MemberReport };
+
+/** The first version of the peer protocol that has the request `findings`. */
+export const findingsProtocol = 5;
+
+/** What a member knows only about itself, and `doctor` and `can-stop` ask for. */
+export interface Findings {
+  readonly checks: readonly ReadinessCheck[];
+  /** Empty without probes. */
+  readonly weaknesses: readonly Weakness[];
+  readonly setup?: MemberSetup | undefined;
+}
 
 /** The report on its own health that each member regularly sends to the others. */
 export interface MemberReport {
@@ -217,6 +231,7 @@ export type PeerResponse =
   | ({ readonly kind: "clients" } & ClientsReport)
   /** Null from a member that has just restarted. */
   | { readonly kind: "listeners"; readonly listeners: readonly SeenListener[] | null }
+  | ({ readonly kind: "findings" } & Findings)
   | { readonly kind: "report"; readonly report: MemberReport };
 
 /** The consumers of this service; null for all clients. */

@@ -13,6 +13,7 @@ import type { MachineView } from "../../state/machine/view.ts";
 import type { ClientsQuery, ListenersQuery, MemberReport, PeerView, ServingReport } from "./ports.ts";
 import type { EventListener } from "./driver/applier.ts";
 import type { ClientsByMember, ListenersByMember, LocalClients, LocalListeners } from "./members/clients.ts";
+import type { FindingsByMember, LocalFindings } from "./members/findings.ts";
 import type { WatchProgress } from "./members/watch-progress.ts";
 import type { Origin } from "../../state/common/shared-state.ts";
 
@@ -158,6 +159,9 @@ export interface RegistryMember {
   /** The same for the listeners of configurations. */
   setLocalListeners(local: LocalListeners): void;
   configurationListeners(query: ListenersQuery): Promise<ListenersByMember>;
+  /** The same for the findings of other members about themselves. `probes`: each first tries its disk and connections. */
+  setLocalFindings(local: LocalFindings): void;
+  findingsOf(ids: readonly NodeId[], probes: boolean): Promise<FindingsByMember>;
 
   cluster(): Promise<ClusterPicture>;
   transferLeadership(to: NodeId | null, timeoutMs: number): Promise<void>;

@@ -30,6 +30,7 @@ import {
   type LocalClients,
   type LocalListeners,
 } from "./members/clients.ts";
+import { askForFindings, type FindingsByMember, type LocalFindings } from "./members/findings.ts";
 import { UpgradeWrites } from "./members/upgrade-writes.ts";
 import { appliedEverywhere, mayGiveRights } from "./members/new-rights.ts";
 import { OwnAddresses } from "./members/own-addresses.ts";
@@ -112,6 +113,8 @@ export class Replica implements RegistryMember, PeerHandler {
   readonly #upgradeWrites: UpgradeWrites;
   readonly #watches: ClusterWatchProgress;
   readonly #clients: ClusterClients;
+  /** Set when the member begins to serve. */
+  #localFindings: LocalFindings | null = null;
   #hasFailed = false;
 
   constructor(options: ReplicaOptions, { boot, registry, base }: ReplicaState) {
@@ -203,7 +206,7 @@ export class Replica implements RegistryMember, PeerHandler {
     this.#weaknesses.probes.repeatNow();
   }
 
-  /** Tries new connections to the others now. Resolves with this member's weaknesses. */
+  /** Tries its disk and new connections to the others now. Resolves with this member's weaknesses. */
   confirmWeaknesses(): Promise<readonly Weakness[]> {
     return new Promise((resolve) => this.#weaknesses.confirmOwn(resolve));
   }
@@ -523,6 +526,14 @@ export class Replica implements RegistryMember, PeerHandler {
     return new Promise((resolve) => this.#clients.collectListeners(query, resolve));
   }
 
+  setLocalFindings(local: LocalFindings): void {
+    this.#localFindings = local;
+  }
+
+  findingsOf(ids: readonly NodeId[], probes: boolean): Promise<FindingsByMember> {
+    return new Promise((resolve) => askForFindings(this.#options.ports.peers, ids, probes, resolve));
+  }
+
   async cluster(): Promise<ClusterPicture> {
     const { peers, weaknesses } = await new Promise<Pick<ClusterPicture, "peers" | "weaknesses">>((resolve) =>
       this.admin.clusterStatus((peers, _isFromLeader, weaknesses) => resolve({ peers, weaknesses })),
@@ -654,6 +665,10 @@ export class Replica implements RegistryMember, PeerHandler {
       }
       case "listeners":
         return respond({ kind: "listeners", listeners: this.#clients.ownListeners(request.query) });
+      case "findings":
+        if (this.#localFindings === null)
+          return respond({ kind: "rejected", reason: "notReady", leader: null });
+        return this.#localFindings(request.probes, (findings) => respond({ kind: "findings", ...findings }));
       case "awaitWatches":
         return this.#watches.local(request.revision, request.budgetMs, (reached) =>
           respond({ kind: "watches", reached }),

@@ -51,6 +51,8 @@ export class FrozenMember implements RegistryMember {
   readonly setServingReport = ignore;
   readonly setLocalClients = ignore;
   readonly setLocalListeners = ignore;
+  readonly setLocalFindings = ignore;
+  readonly findingsOf = () => Promise.resolve(new Map());
   readonly servingReports = () => new Map([[this.id, null]]);
   readonly awaitWatches = () => Promise.resolve([]);
   readonly clients = () => Promise.resolve(new Map([[this.id, { clients: [], security: null }]]));

@@ -285,6 +285,13 @@ test("through a tunnel, members that are connected during an election are not ca
   expect(problems.join()).not.toContain("is down");
 });
 
+test("a member is judged by the leader if another member answers at its address, as in a container", () => {
+  const views = [{ ...answers("n1"), url: "http://n3:7401" }, answers("n2")];
+  expect(told(views)).toEqual([expect.stringContaining("n3 cannot be reached from here")]);
+  const members = [member("n1"), member("n2"), member("n3", { reachable: false })];
+  expect(told(views, { members })).toContainEqual(expect.stringContaining("n3 is down"));
+});
+
 test("a backup folder that the systemd unit keeps read-only is explained", () => {
   const checks = [
     { name: "backup", ok: true, code: "backup_overdue", detail: "EROFS: read-only file system" } as const,

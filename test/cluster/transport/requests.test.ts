@@ -42,6 +42,7 @@ const requests: readonly PeerRequest[] = [
   { kind: "withdraw", term: 3, sender: "n1-a-1", number: 2 ** 40 },
   { kind: "awaitWatches", revision: 2 ** 50, budgetMs: 10 },
   { kind: "listeners", query: { by: "subject", value: "nacos/default/G/\u00e4" } },
+  { kind: "findings", probes: true },
   { kind: "clients", query: null },
   { kind: "clients", query: { namespace: "default", service: "web" } },
   { kind: "report", report: { writeMs: 0.25, isSpaceShort: true, lagMs: 12.5, checkpoints: [] } },
@@ -74,6 +75,16 @@ const replies: readonly PeerResponse[] = [
   { kind: "rejected", reason: "expired", leader: null },
   { kind: "unknown" },
   { kind: "done", index: 12 },
+  { kind: "findings", checks: [], weaknesses: [] },
+  {
+    kind: "findings",
+    checks: [
+      { name: "running", ok: true, detail: "" },
+      { name: "disk", ok: true, detail: "full", code: "disk_full", member: "n3" },
+    ],
+    weaknesses: [{ member: "n2", peer: "n3", cause: "name", detail: "not found" }],
+    setup: { tokens: true, tokenFile: { tokens: 2, hash: "a1" }, gateways: ["consul"] },
+  },
   { kind: "listeners", listeners: null },
   {
     kind: "listeners",

@@ -9,6 +9,7 @@ import type { MembershipChange } from "../../raft/io.ts";
 import { readResult, resultToArray } from "../../../state/machine/result-codec.ts";
 import type {
   CredentialUse,
+  Findings,
   MemberReport,
   PeerResponse,
   PeerRequest,
@@ -80,6 +81,8 @@ function requestFields(request: PeerRequest): readonly unknown[] {
       return request.query === null ? [] : [request.query.namespace, request.query.service];
     case "listeners":
       return [request.query.by, request.query.value];
+    case "findings":
+      return [request.probes];
     case "report":
       return [reportFields(request.report, 1)];
   }
@@ -104,6 +107,8 @@ export function readRequest(fields: FieldReader): PeerRequest {
       return { kind, query: fields.hasMore() ? { namespace: fields.text(), service: fields.text() } : null };
     case "listeners":
       return { kind, query: { by: fields.oneOf(["subject", "address"]), value: fields.text() } };
+    case "findings":
+      return { kind, probes: fields.boolean() };
     case "report":
       return { kind, report: fields.nested("report", readReport) };
     default:
@@ -154,6 +159,8 @@ function responseFields(response: PeerResponse, protocol: number): readonly unkn
       return clientsFields(response, protocol);
     case "listeners":
       return [response.listeners?.map(listenerFields) ?? null];
+    case "findings":
+      return findingsFields(response);
     case "report":
       return [reportFields(response.report, protocol)];
   }
@@ -197,6 +204,8 @@ export function readResponse(fields: FieldReader): PeerResponse {
         kind,
         listeners: fields.listOrNull("listeners", (item) => item.nested("listener", readListener)),
       };
+    case "findings":
+      return { kind, ...readFindings(fields) };
     case "report":
       return { kind, report: fields.nested("report", readReport) };
     default:
@@ -369,6 +378,44 @@ function readWeaknesses(fields: FieldReader): readonly Weakness[] {
       detail: weakness.text(),
     })),
   );
+}
+
+function findingsFields({ checks, weaknesses, setup }: Findings): readonly unknown[] {
+  const file = setup?.tokenFile;
+  return [
+    checks.map(({ name, ok, detail, code, member }) => [name, ok, detail, code ?? null, member ?? null]),
+    weaknesses.map(weaknessFields),
+    setup === undefined
+      ? null
+      : [setup.tokens, file === undefined ? null : [file.tokens, file.hash], setup.gateways],
+  ];
+}
+
+function readFindings(fields: FieldReader): Findings {
+  return {
+    checks: fields.list("checks", (item) => item.nested("check", readCheck)),
+    weaknesses: readWeaknesses(fields),
+    setup: fields.nestedOrNull("setup", readSetup) ?? undefined,
+  };
+}
+
+type Check = Findings["checks"][number];
+
+function readCheck(fields: FieldReader): Check {
+  const check = { name: fields.text(), ok: fields.boolean(), detail: fields.text() };
+  // The code is only passed on, so it may be one of a later release.
+  const [code, member] = [fields.textOrNull() as NonNullable<Check["code"]> | null, fields.textOrNull()];
+  return { ...check, ...(code !== null && { code }), ...(member !== null && { member }) };
+}
+
+function readSetup(fields: FieldReader): Findings["setup"] {
+  return {
+    tokens: fields.boolean(),
+    tokenFile:
+      fields.nestedOrNull("token file", (file) => ({ tokens: file.integer(0), hash: file.text() })) ??
+      undefined,
+    gateways: fields.list("gateways", (item) => item.text()),
+  };
 }
 
 function reportFields(report: MemberReport, protocol: number): readonly unknown[] {

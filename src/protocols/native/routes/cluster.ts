@@ -12,7 +12,7 @@ import {
   withNewer,
   type Weakness,
 } from "../../../api/diagnosis/tolerance.ts";
-import type { ClusterMember, Json } from "../../../api/types.ts";
+import type { ClusterMember, Json, MemberSetup } from "../../../api/types.ts";
 import { platform } from "../../../base/config/platform.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
@@ -34,14 +34,38 @@ export const getCluster: Endpoint = read({
   kind: "diagnostic",
   path: "/v1/cluster",
   summary:
-    "The cluster as this member sees it. What it says about the other members comes from the leader. With the header `Rollcall-Probe: now`, it first checks its data folder, reads its certificates and its secret again, and tries a new connection to each other member.",
+    "The cluster as this member sees it. What it says about the other members comes from the leader. With the header `Rollcall-Probe: now`, it first checks its data folder and its disk, reads its certificates and its secret again, and tries a new connection to each other member. With `Rollcall-Ask: n2,n3`, it also asks these members about themselves.",
   responses: [{ status: 200, description: "The cluster.", schema: schemas.cluster }],
   handle: async ({ caller, exchange }) => {
     // A header instead of a query parameter, which an earlier release would refuse.
-    const probes = exchange.request.headers["rollcall-probe"] === "now";
-    return json(200, await clusterFacts(caller, probes ? await caller.core.confirmWeaknesses() : []));
+    const { "rollcall-probe": probe, "rollcall-ask": ids } = exchange.request.headers;
+    const probes = probe === "now";
+    const [found, asked] = await Promise.all([
+      probes ? caller.core.confirmWeaknesses() : [],
+      typeof ids === "string" ? askMembers(caller, ids.split(/ *, */), probes) : undefined,
+    ]);
+    return json(200, { ...(await clusterFacts(caller, found)), asked });
   },
 });
+
+async function askMembers(
+  caller: Caller,
+  ids: readonly string[],
+  probes: boolean,
+): Promise<Json<"cluster">["asked"]> {
+  return [...(await caller.member.findingsOf(ids, probes))].map(([member, found]) => ({
+    member,
+    findings: found && {
+      checks: [...found.checks],
+      weaknesses: [...found.weaknesses],
+      setup: shownSetup(caller, found.setup),
+    },
+  }));
+}
+
+function shownSetup({ rights }: Caller, setup: MemberSetup | undefined): MemberSetup | undefined {
+  return setup && { ...setup, tokenFile: rights.may("read", clusterResource) ? setup.tokenFile : undefined };
+}
 
 export const getHash: Endpoint = read({
   id: "getStateHash",
@@ -266,10 +290,7 @@ export async function clusterFacts(
     platform,
     expiry,
     requests: rights.may("read", clusterResource) ? core.requests.report() : undefined,
-    setup: core.setup && {
-      ...core.setup,
-      tokenFile: rights.may("read", clusterResource) ? core.setup.tokenFile : undefined,
-    },
+    setup: shownSetup(caller, core.setup),
   };
 }
 
