@@ -102,6 +102,19 @@ export class EtcdConnection {
     return this.#session.connecting;
   }
 
+  /** Resolves with true when the server's settings have arrived, or with false if the connection ends first. */
+  established(): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.#session.once("remoteSettings", () => resolve(true)).once("close", () => resolve(false));
+    });
+  }
+
+  /** Resolves when new calls need a new connection. After a GOAWAY, the open calls go on. */
+  async closed(): Promise<void> {
+    if (!this.isClosed)
+      await new Promise((resolve) => this.#session.once("goaway", resolve).once("close", resolve));
+  }
+
   kill(): void {
     this.#session.destroy();
   }

@@ -5,6 +5,8 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { setDefaultCACertificates } from "node:tls";
+import { makeCertificates, makeTokens } from "../../../src/cli/access/certificates.ts";
 import { grpcPortOffset } from "../../../src/protocols/nacos/grpc/server.ts";
 import { freePortRun, freePorts } from "../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../test/support/member-process.ts";
@@ -23,6 +25,7 @@ export class BenchCluster {
   /**
    * `core`: the core that all members share. Null for any core. `flags`: more options of all members. `flagsOf`:
    * more options of one member, by its index. `program`: the command of a built package, in place of the sources.
+   * `isSecured`: with TLS on all ports, and tokens. This process then trusts only the CA of this cluster.
    */
   static async start({
     core = null,
@@ -30,25 +33,34 @@ export class BenchCluster {
     flags = {},
     flagsOf = () => ({}),
     program,
+    isSecured = false,
   }: {
     readonly core?: number | null;
     readonly members?: number;
     readonly flags?: Readonly<Record<string, string>>;
     readonly flagsOf?: (index: number) => Readonly<Record<string, string>>;
     readonly program?: string;
+    readonly isSecured?: boolean;
   } = {}): Promise<BenchCluster> {
     const folder = mkdtempSync(join(tmpdir(), "rollcall-bench-"));
     const ports = await freePorts(2 * count);
     const numbers = Array.from({ length: count }, (_, i) => i);
-    const list = numbers.map((i) => `n${i + 1}=http://127.0.0.1:${ports[i + count]}`).join(",");
+    const scheme = isSecured ? "https" : "http";
+    const securityFlags = isSecured
+      ? secure(
+          folder,
+          numbers.map((i) => `n${i + 1}`),
+        )
+      : [];
+    const list = numbers.map((i) => `n${i + 1}=${scheme}://127.0.0.1:${ports[i + count]}`).join(",");
     const members = numbers.map(
       (i) =>
         new MemberProcess({
           id: `n${i + 1}`,
           dataFolder: join(folder, `n${i + 1}`),
-          clientUrl: `http://127.0.0.1:${ports[i]}`,
+          clientUrl: `${scheme}://127.0.0.1:${ports[i]}`,
           peerPort: ports[i + count] ?? 0,
-          flags: { members: list, ...flags, ...flagsOf(i) },
+          flags: { members: list, ...securityFlags[i], ...flags, ...flagsOf(i) },
           ...(program !== undefined && { program }),
         }),
     );
@@ -66,6 +78,12 @@ export class BenchCluster {
     return cluster;
   }
 
+  /** What the clients of a secured cluster need. The token has all rights. */
+  credentials(): { readonly token: string; readonly caFile: string } {
+    const token = readFileSync(join(this.#folder, "client.token"), "utf8").trim();
+    return { token, caFile: join(this.#folder, "ca.crt") };
+  }
+
   ready(): Promise<void> {
     return untilReady(this.members);
   }
@@ -73,6 +91,25 @@ export class BenchCluster {
   end(): Promise<void> {
     return endMembers(this.members).finally(() => rmSync(this.#folder, { recursive: true, force: true }));
   }
+}
+
+/** Makes certificates and a token, as `rollcall certificates` does. Returns the options of each member. */
+function secure(folder: string, ids: readonly string[]): Record<string, string>[] {
+  const file = (name: string): string => join(folder, name);
+  makeCertificates(
+    folder,
+    ids.map((id) => ({ id, hosts: [] })),
+  );
+  makeTokens(folder);
+  setDefaultCACertificates([readFileSync(file("ca.crt"), "utf8")]);
+  return ids.map((id) => ({
+    "auth-tokens-file": file("tokens.json"),
+    "tls-cert-file": file(`${id}.crt`),
+    "tls-key-file": file(`${id}.key`),
+    "peer-tls-cert-file": file(`${id}.crt`),
+    "peer-tls-key-file": file(`${id}.key`),
+    "peer-tls-ca-file": file("ca.crt"),
+  }));
 }
 
 /** Rejects if one of them has crashed. That replaces the error of a request which the crash has broken. */
@@ -90,6 +127,7 @@ export async function endMembers(
 export async function startWithGateways(
   gateways: readonly Gateway[],
   members = 3,
+  { isSecured = false } = {},
 ): Promise<{ readonly cluster: BenchCluster; readonly ports: readonly Ports[] }> {
   const own: (readonly [Gateway, number])[][] = [];
   while (own.length < members) {
@@ -98,7 +136,7 @@ export async function startWithGateways(
   }
   const flagsOf = (i: number): Record<string, string> =>
     Object.fromEntries(own[i]!.map(([name, port]) => [`${name}-listen`, `127.0.0.1:${port}`]));
-  const cluster = await BenchCluster.start({ members, flagsOf });
+  const cluster = await BenchCluster.start({ members, flagsOf, isSecured });
   const ports = cluster.members.map(
     ({ clientUrl }, i) =>
       ({ ...Object.fromEntries(own[i]!), http: Number(new URL(clientUrl).port) }) as Ports,

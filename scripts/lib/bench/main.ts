@@ -13,6 +13,7 @@ import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
 import { protocols } from "./protocols/protocols.ts";
 import { reconnect } from "./reconnect/reconnect.ts";
+import { restart } from "./restart/restart.ts";
 import { failover, fleet, footprint, release, sameClient } from "./same-client.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
@@ -74,6 +75,10 @@ It is 2 if the benchmark could not be run to its end.
                  --clients N (10000)  --requests nacos,native,xds
                  --seconds N (40, from the kill until the check of Nacos' instances, whose leases last 30 s)
                  --cpu SHARE (1; with 0.5 the other members are paused half of the time after the kill)
+  restart      the manual's rolling restart of three members with TLS and tokens, under a fleet of programs that each provide
+               an instance and follow services. The status is 1 if a program has noticed it. Needs Linux and openssl
+                 --clients N (2000)  --requests native,etcd,zookeeper,nacos  --count SERVICES (5, that each follows)
+                 --seconds N (5 more than a lease lasts, from the end of the restart until the lists are checked)
   overload     a multiple of the load that the cluster can handle. The members share core 0, the generator has core 1
                  --seconds N (60)  --factor N (5)  --requests registrations|reads|mixed (mixed)  --connections N (2400)
   watchers     many watches on one member, while instances change and members restart
@@ -111,6 +116,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<void>>> = {
   nacos,
   "killed-provider": killedProvider,
   reconnect,
+  restart,
   overload,
   watchers,
   xds,

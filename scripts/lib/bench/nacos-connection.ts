@@ -1,6 +1,7 @@
 // The connection of one Nacos 2 client, with little processor time for each.
 
 import { connect, type Socket } from "node:net";
+import { connect as connectTls, type SecureContext } from "node:tls";
 import { payload } from "../../../src/protocols/nacos/grpc/payload.ts";
 import { withPrefix } from "../../../test/support/grpc-frame.ts";
 import {
@@ -15,27 +16,32 @@ import {
 /** Clients send a health check after this much silence. */
 export const checkEveryMs = 5_000;
 
-function encode(type: string, fields: object): Buffer {
+function encode(type: string, fields: object, accessToken?: string): Buffer {
+  const headers = accessToken === undefined ? [] : [{ key: "accessToken", value: accessToken }];
   const value = Buffer.from(JSON.stringify(fields));
-  return withPrefix(payload.encode({ metadata: { type }, body: { value } }));
+  return withPrefix(payload.encode({ metadata: { type, headers }, body: { value } }));
 }
 
 export const requests = {
   serverCheck: encode("ServerCheckRequest", {}),
   healthCheck: encode("HealthCheckRequest", {}),
-  register: (serviceName: string, instance: object) =>
-    encode("InstanceRequest", { serviceName, type: "registerInstance", instance }),
-  subscribe: (serviceName: string) =>
-    encode("SubscribeServiceRequest", { serviceName, subscribe: true, clusters: "" }),
+  register: (serviceName: string, instance: object, accessToken?: string) =>
+    encode("InstanceRequest", { serviceName, type: "registerInstance", instance }, accessToken),
+  subscribe: (serviceName: string, accessToken?: string) =>
+    encode("SubscribeServiceRequest", { serviceName, subscribe: true, clusters: "" }, accessToken),
 };
 
-const setup = encode("ConnectionSetupRequest", { labels: { source: "sdk", module: "naming" } });
+const labels = { source: "sdk", module: "naming" };
+const setup = encode("ConnectionSetupRequest", { labels });
+const javaSetup = encode("ConnectionSetupRequest", { labels, clientVersion: "Nacos-Java-Client:v2.5.1" });
 
 export interface NacosListener {
   /** `message`: a pushed list, whose JSON can be searched as text. */
   readonly pushed: (message: string) => void;
   /** The connection or its stream for pushes has ended, and not through `close`. */
   readonly broke: () => void;
+  /** The member asks it to move. With this, it calls itself Java's client, because members ask no other. */
+  readonly reset?: (() => void) | undefined;
 }
 
 export class NacosConnection {
@@ -47,10 +53,15 @@ export class NacosConnection {
   #pushStream = 0;
   #isClosed = false;
 
-  /** `port`: for gRPC. */
-  constructor(port: number, listener: NacosListener) {
+  /** `port`: for gRPC. `secureContext`: for TLS. */
+  constructor(port: number, listener: NacosListener, secureContext?: SecureContext) {
     this.#listener = listener;
-    this.#socket = connect({ host: "127.0.0.1", port, noDelay: true });
+    const address = { host: "127.0.0.1", port };
+    this.#socket =
+      secureContext === undefined
+        ? connect(address)
+        : connectTls({ ...address, secureContext, ALPNProtocols: ["h2"] });
+    this.#socket.setNoDelay();
     const frames = new MessageFrames(
       (stream, message) => this.#hear(stream, message.toString("latin1")),
       (stream) => (stream === this.#pushStream ? this.#break() : this.#settle(stream, "no response")),
@@ -62,7 +73,8 @@ export class NacosConnection {
 
   /** Opens the stream for pushes. Only the server check may come before. */
   setUp(): void {
-    this.#pushStream = this.#call("/BiRequestStream/requestBiStream", setup, 0);
+    const message = this.#listener.reset === undefined ? setup : javaSetup;
+    this.#pushStream = this.#call("/BiRequestStream/requestBiStream", message, 0);
   }
 
   /** Resolves with null, or with why the request failed. */
@@ -103,6 +115,7 @@ export class NacosConnection {
       const isSuccess = message.includes('"resultCode":200');
       return this.#settle(stream, isSuccess ? null : `error ${/"errorCode":(\d+)/.exec(message)?.[1]}`);
     }
+    if (message.includes("ConnectResetRequest")) return this.#listener.reset?.();
     const isList = message.includes("NotifySubscriberRequest");
     const requestId = /"requestId":"(\d+)"/.exec(message)?.[1];
     const type = isList ? "NotifySubscriberResponse" : "ClientDetectionResponse";

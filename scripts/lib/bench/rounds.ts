@@ -82,10 +82,18 @@ export async function watchRound(system: Rollcall, watches: number, seconds: num
   return round;
 }
 
-/** The processor time that these processes have used, milliseconds. The kernel counts in hundredths of a second. */
+/** The processor time that these processes have used, milliseconds. */
 export function cpuMsOf(pids: readonly number[]): number {
-  return pids.reduce((sum, pid) => {
-    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
-    return sum + (Number(fields[11]) + Number(fields[12])) * 10;
-  }, 0);
+  return pids.reduce((sum, pid) => sum + statMs(pid, 11), 0);
+}
+
+/** The processor time of the children of this process that have ended, milliseconds. */
+export function endedChildrenCpuMs(): number {
+  return statMs(process.pid, 13);
+}
+
+/** The user time at `index`, and the system time after it. The kernel counts in hundredths of a second. */
+function statMs(pid: number, index: number): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
+  return (Number(fields[index]) + Number(fields[index + 1])) * 10;
 }

@@ -9,6 +9,7 @@ import { throttle } from "../../throttle.ts";
 import { startWithGateways } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import type { Ports } from "../protocols/clients.ts";
+import { inSeconds, print } from "../report.ts";
 import { cpuMsOf } from "../rounds.ts";
 import { LimitReached, reportLimit, reportWrong } from "../verdict.ts";
 import { kinds, newHost, type Kind, type Subscriber } from "./subscribers.ts";
@@ -173,12 +174,4 @@ function countRemovals(
   };
   count().catch(() => (removals.count = Number.NaN));
   return removals;
-}
-
-function print(what: string, result: string | number): void {
-  console.log(`  ${what.padEnd(27)}${result}`);
-}
-
-function inSeconds(ms: number): string {
-  return ms === Infinity ? "more than the time limit" : `${(ms / 1_000).toFixed(1)} s`;
 }

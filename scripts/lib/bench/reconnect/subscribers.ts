@@ -1,11 +1,9 @@
 // Subscribers that move to another member as the real clients do, but need little processor time.
 
 import { connect, type Socket } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fullJitter } from "../../../../src/base/lib/backoff.ts";
-import { grpcPortOffset } from "../../../../src/protocols/nacos/grpc/server.ts";
 import { typeUrls } from "../../../../src/protocols/xds/resources.ts";
-import { checkEveryMs, NacosConnection, requests } from "../nacos-connection.ts";
+import { NacosClient } from "../nacos-client.ts";
 import type { Gateway, Ports } from "../protocols/clients.ts";
 import { XdsConnection } from "../xds-connection.ts";
 
@@ -26,9 +24,9 @@ export abstract class Subscriber {
   /** When it first had the new instance, on the clock of `performance.now()`. */
   currentAtMs: number | null = null;
   /** False while it has yet to register its instance on its present connection. */
-  isProviding = true;
+  abstract readonly isProviding: boolean;
   /** Counts the connections after the first. */
-  moves = 0;
+  abstract readonly moves: number;
   protected readonly plan: Plan;
   /** What it has received about its service, as text. */
   protected list = "";
@@ -59,109 +57,35 @@ export abstract class Subscriber {
   }
 }
 
-/** The defaults of nacos-client 2.5 for Java. */
-export const java = { timeoutMs: 3_000, redoEveryMs: 3_000, retryMs: 100, healthChecks: 3 };
-
-/**
- * Connects again at once. A task that runs every 3 s then registers and subscribes again, and repeats what has failed.
- * Only a push changes the list, and only if it is not older.
- */
 class NacosSubscriber extends Subscriber {
-  override isProviding = false;
-  #connection: NacosConnection | null = null;
-  /** The newest connection, which may still wait for its server check. */
-  #newest: NacosConnection | null = null;
-  #isSubscribed = false;
-  /** The first connection is not what is measured, so it may take longer. */
-  #hasStarted = false;
-  #isClosed = false;
-  #activeAtMs = 0;
-  #listTime = 0;
+  readonly #client = new NacosClient({
+    ...this.plan,
+    followed: [this.plan.followed],
+    pushed: (_, list) => this.take(list),
+  });
+
+  get isProviding(): boolean {
+    return this.#client.isProviding;
+  }
+
+  get moves(): number {
+    return this.#client.moves;
+  }
 
   async start(): Promise<void> {
-    await this.#connect();
-    await this.#redo();
-    this.#hasStarted = true;
-    void this.#repeat(java.redoEveryMs, () => this.#redo());
-    void this.#repeat(checkEveryMs, () => this.#checkHealth());
+    await this.#client.provide();
+    await this.#client.follow();
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#newest?.close();
-  }
-
-  /** Programs start at different times, so the first run is at a random one. */
-  async #repeat(everyMs: number, task: () => Promise<void>): Promise<void> {
-    for (await sleep(Math.random() * everyMs); !this.#isClosed; await sleep(everyMs)) await task();
-  }
-
-  async #connect(): Promise<void> {
-    for (let attempt = 0; !this.#isClosed; attempt += 1, this.moves += 1) {
-      const connection: NacosConnection = new NacosConnection(this.member.nacos + grpcPortOffset, {
-        pushed: (list) => this.#pushed(list),
-        broke: () => this.#move(connection, "connections ended"),
-      });
-      this.#newest = connection;
-      if (await this.#ask(connection, "server checks", requests.serverCheck)) {
-        connection.setUp();
-        this.#connection = connection;
-        return;
-      }
-      connection.close();
-      await sleep(java.retryMs * (1 + Math.floor(attempt / this.plan.members.length)));
-    }
-  }
-
-  #move(from: NacosConnection, why: string): void {
-    if (from !== this.#connection || this.#isClosed) return;
-    this.fail(why);
-    from.close();
-    [this.#connection, this.isProviding, this.#isSubscribed] = [null, false, false];
-    this.moves += 1;
-    void this.#connect();
-  }
-
-  async #redo(): Promise<void> {
-    const connection = this.#connection;
-    if (connection === null) return;
-    const { service, host, followed } = this.plan;
-    if (!this.isProviding)
-      this.isProviding = await this.#ask(
-        connection,
-        "registrations",
-        requests.register(service, { ip: host, port: 80 }),
-      );
-    if (!this.#isSubscribed)
-      this.#isSubscribed = await this.#ask(connection, "subscriptions", requests.subscribe(followed));
-  }
-
-  async #checkHealth(): Promise<void> {
-    const connection = this.#connection;
-    if (connection === null || performance.now() - this.#activeAtMs < checkEveryMs) return;
-    for (let i = 0; i < java.healthChecks && connection === this.#connection; i += 1)
-      if (await this.#ask(connection, "health checks", requests.healthCheck)) return;
-    this.#move(connection, "connections given up");
-  }
-
-  async #ask(connection: NacosConnection, what: string, request: Buffer): Promise<boolean> {
-    const { member } = this;
-    const failure = await connection.ask(request, this.#hasStarted ? java.timeoutMs : undefined);
-    if (failure === null) this.#activeAtMs = performance.now();
-    else this.plan.failed(`${what} (${failure})`, member);
-    return failure === null;
-  }
-
-  #pushed(list: string): void {
-    const time = Number(/"lastRefTime":(\d+)/.exec(list)?.[1]);
-    if (time < this.#listTime) return;
-    this.#listTime = time;
-    this.take(list);
+    this.#client.close();
   }
 }
 
 /** A subscriber with one stream. It tries the next member at once, and later ones after a growing pause. */
 abstract class StreamSubscriber extends Subscriber {
+  readonly isProviding = true;
+  moves = 0;
   #stream: { close(): void } | null = null;
   #timer: NodeJS.Timeout | undefined;
   #started = (): void => {};

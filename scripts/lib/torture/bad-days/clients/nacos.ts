@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { NacosSession } from "../../../../../test/support/nacos-client.ts";
 import { checkEveryMs } from "../../../bench/nacos-connection.ts";
-import { java } from "../../../bench/reconnect/subscribers.ts";
+import { java } from "../../../bench/nacos-client.ts";
 import { repeat, within, type Protocol, type Target, urlOf } from "./protocol.ts";
 
 const retryMsMax = 5_000;
