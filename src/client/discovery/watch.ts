@@ -57,9 +57,8 @@ export async function* watch(
   let failures = 0;
   let timesBehind = 0;
   let staysUntil = Number.NEGATIVE_INFINITY;
-  for (;;) {
+  for (let server = members.pick(); ; ) {
     query.signal?.throwIfAborted();
-    const server = members.pick();
     let pauseMs = 0;
     try {
       for await (const watched of connection(cluster, server, { ...query, afterRevision }, options)) {
@@ -86,6 +85,8 @@ export async function* watch(
     }
     // One failure is most often a member that was stopped, so another is asked at once.
     members.failed(server);
+    // Before the pause, which can outlast the rest of a member that is stopping.
+    server = members.pick();
     failures += 1;
     if (failures > 1) pauseMs += fullJitter(failures - 1, reconnectBounds, random);
     if (pauseMs > 0) await sleep(clock, pauseMs, query.signal);
