@@ -36,10 +36,21 @@ async function main(): Promise<void> {
     // The reader has closed the pipe, as in `rollcall services | head`.
     if (error.code === "EPIPE") process.exit(brokenPipe);
     // The terminal has closed. SIGHUP says so too, and lets the command end properly.
-    if (error.code === "EIO") return;
+    if (error.code === "EIO" && process.stdout.isTTY) return;
     process.stderr.write(`rollcall: the output cannot be written: ${error.message}\n`);
     process.exit(1);
   });
+  // Node's stream for a file does not notice that a full disk took only a part of a write.
+  const { fstatSync, writeFileSync } = process.getBuiltinModule("node:fs");
+  if (fstatSync(1).isFile())
+    process.stdout._write = (bytes: Buffer, _encoding, done) => {
+      try {
+        writeFileSync(1, bytes);
+      } catch (error) {
+        return done(error as Error);
+      }
+      done();
+    };
   // There is nowhere left to report it.
   process.stderr.on("error", () => {});
 
@@ -57,8 +68,7 @@ async function main(): Promise<void> {
   for (const stream of [process.stdout, process.stderr])
     if (stream.writableLength > 0) await new Promise<void>((resolve) => stream.write("", () => resolve()));
   // The error of the last write reaches its listener only in the next turn.
-  const failure: NodeJS.ErrnoException | null = process.stdout.errored;
-  if (failure !== null && failure.code !== "EPIPE") await new Promise((resolve) => setImmediate(resolve));
+  if (process.stdout.errored !== null) await new Promise((resolve) => setImmediate(resolve));
   // A member that failed may leave timers and sockets open, which would keep the process alive.
   process.exit(status);
 }

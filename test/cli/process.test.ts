@@ -1,13 +1,16 @@
 // What only a real process shows: its output in a pipe, and its end.
 
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { earlyOptimization } from "../../src/cli/startup/member-process.ts";
 import { watchEvent } from "../../src/api/schemas.ts";
 import { register } from "../support/commands.ts";
-import { needsTerminal } from "../support/needs.ts";
+import { needs, needsTerminal } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { entryPoint, start, statusOf } from "./real-process.ts";
 import { servedMember } from "./served-member.ts";
@@ -33,6 +36,31 @@ test("a reader that has seen enough ends the command without a complaint", async
   child.stdout.destroy();
   expect(await once(child, "exit")).toEqual([141, null]);
   expect(await complaints).toBe("");
+});
+
+test.for(["version", "help serve"])(
+  "%s exits with 1 if a file takes only a part of its output",
+  (line, context) => {
+    needs(context, "prlimit");
+    const folder = mkdtempSync(join(tmpdir(), "rollcall-output-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const file = join(folder, "output");
+    const withLimit = (bytes: number) =>
+      spawnSync(
+        "sh",
+        ["-c", `prlimit --fsize=${bytes} "$@" ${line} >"$0"`, file, process.execPath, entryPoint],
+        { encoding: "utf8" },
+      );
+    expect(withLimit(3)).toMatchObject({ status: 1, stderr: expect.stringContaining("cannot be written") });
+    expect(withLimit(1e6).status).toBe(0);
+    expect(readFileSync(file, "utf8")).toMatch(/.\n$/);
+  },
+);
+
+test("a command whose reader has left before the first byte does not exit with 0", async () => {
+  const child = start("version");
+  child.stdout.destroy();
+  expect(await once(child, "exit")).toEqual([141, null]);
 });
 
 test("watch prints each change as a line of JSON", async () => {

@@ -54,7 +54,7 @@ test("backup - fails if its last bytes do not fit, and takes under 200 MiB for a
   expect(backUp('"$@" >"$0"').status).toBe(0);
   expect(backUp(`prlimit --fsize=${statSync(file).size - 18} "$@" >"$0"`)).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining("The backup cannot be written"),
+    stderr: expect.stringContaining("output cannot be written"),
   });
 
   const value = randomBytes(250_000).toString("hex");

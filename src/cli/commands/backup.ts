@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { existsSync, fstatSync, fsyncSync, writeFileSync } from "node:fs";
+import { existsSync, fstatSync, fsyncSync } from "node:fs";
 import { isCutOff } from "../../api/diagnosis/cluster.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import {
@@ -13,6 +13,7 @@ import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { note } from "../output/output.ts";
 import { whileReading, withProgress } from "../output/progress.ts";
 import { orFailure } from "../recovery/storage-failures.ts";
+import { saveFile } from "../stores/contents.ts";
 
 export function define(command: Command): void {
   command
@@ -52,29 +53,9 @@ export function define(command: Command): void {
 
 async function toStandardOutput(incoming: IncomingBackup): Promise<BackupSummary> {
   const { stdout } = process;
-  const isFile = fstatSync(stdout.fd).isFile();
-  for await (const part of incoming.bytes()) {
-    // Node's stream for a file does not notice that a full disk took only a part of a write.
-    if (isFile) toFile(() => writeFileSync(stdout.fd, part));
-    else
-      await new Promise<void>((resolve, reject) => {
-        stdout.write(part, (error) => (error instanceof Error ? reject(notWritten(error)) : resolve()));
-      });
-  }
-  if (isFile) toFile(() => fsyncSync(stdout.fd));
+  for await (const part of incoming.bytes()) await saveFile("-", part);
+  if (fstatSync(stdout.fd).isFile()) fsyncSync(stdout.fd);
   return incoming.summary();
-}
-
-function toFile(write: () => void): void {
-  try {
-    write();
-  } catch (error) {
-    throw notWritten(error as Error);
-  }
-}
-
-function notWritten({ message }: Error): CommandFailure {
-  return new CommandFailure(exitCodes.failed, `The backup cannot be written: ${message}.`);
 }
 
 function inWords(name: string, { header: { member, clusterId, index }, size }: BackupSummary): string {

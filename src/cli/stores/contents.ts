@@ -1,12 +1,11 @@
 /** The values of keys and configurations: from arguments and files, and to standard output. */
 
-import { fstatSync, writeFileSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
 import { readFileBytes } from "../../base/config/text-file.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { print } from "../output/output.ts";
+import { note, print } from "../output/output.ts";
 
 export const fileOption = [
   "-f, --file <file>",
@@ -27,9 +26,18 @@ export async function givenValue(
   text: string | undefined,
   file: string | undefined,
 ): Promise<Buffer> {
+  if (text === "-" && file === undefined) return inputOrDash();
   if (text !== undefined && file === undefined) return Buffer.from(text);
   if (text === undefined && file !== undefined) return bytesOfFile(file);
   return command.error("error: give either a value or --file");
+}
+
+/** As in `consul kv put KEY -`. A script without input may mean the dash itself. */
+async function inputOrDash(): Promise<Buffer> {
+  const input = process.stdin.isTTY ? null : await bytesOfFile("-");
+  if (input !== null && input.length > 0) return input;
+  note('warning: nothing was piped in, so the value is "-". With --file -, the value is always the input.');
+  return Buffer.from("-");
 }
 
 /** A pipe or a file gets the exact bytes. A terminal gets text, with its control characters escaped. */
@@ -39,7 +47,7 @@ export function printValue(value: Buffer): void {
 }
 
 /** `file`: a path that does not exist yet, or - for standard output. Leaves no file that is incomplete. */
-export async function saveFile(file: string, bytes: Buffer): Promise<void> {
+export async function saveFile(file: string, bytes: Uint8Array): Promise<void> {
   try {
     await (file === "-" ? writeToOutput(bytes) : createFile(file, bytes));
   } catch (error) {
@@ -50,16 +58,14 @@ export async function saveFile(file: string, bytes: Buffer): Promise<void> {
   }
 }
 
-async function writeToOutput(bytes: Buffer): Promise<void> {
-  if (process.stdout.isTTY) return printValue(bytes);
-  // Node's stream for a file does not notice that a disk took only a part.
-  if (fstatSync(1).isFile()) return writeFileSync(1, bytes);
+async function writeToOutput(bytes: Uint8Array): Promise<void> {
+  if (process.stdout.isTTY) return printValue(Buffer.from(bytes));
   await new Promise<void>((resolve, reject) =>
     process.stdout.write(bytes, (error) => (error ? reject(error) : resolve())),
   );
 }
 
-async function createFile(path: string, bytes: Buffer): Promise<void> {
+async function createFile(path: string, bytes: Uint8Array): Promise<void> {
   // Keys and configurations often hold passwords.
   const file = await open(path, "wx", 0o600);
   try {
