@@ -2,7 +2,6 @@
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { makeTokens } from "../../src/cli/access/certificates.ts";
 import { Registry } from "../../src/client/registry.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";
@@ -12,8 +11,7 @@ import { freePortRun } from "../support/free-ports.ts";
 const gateways = ["consul", "nacos", "etcd", "zookeeper"];
 
 async function startSecured(service: string) {
-  const { folder, file, of } = certificatesFor("n1");
-  makeTokens(folder);
+  const { file, of } = certificatesFor("n1");
   const token = readFileSync(file("client.token"), "utf8").trim();
   const [member] = (await TestCluster.prepare({ size: 1 })).members;
   const hosts = new Map<string, string>();

@@ -4,12 +4,25 @@
 
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { accessRights } from "../../base/lib/access-token.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { changeTokens, newToken } from "./token-file.ts";
+import { note } from "../output/output.ts";
+import { changeTokens, keepOwnerAndMode, newToken } from "./token-file.ts";
 
 export interface CertifiedMember {
   readonly id: string;
@@ -32,12 +45,56 @@ subjectKeyIdentifier = hash
 `;
 
 /**
- * Writes `ca`, `client` and one certificate for each member, each as .crt and .key. Makes new certificates in
- * each call, but keeps a CA and tokens that are there. Throws a CommandFailure without openssl.
+ * Writes `ca`, `client` and one certificate for each member, each as .crt and .key, and the token of `client`. Makes
+ * new certificates in each call, but keeps a CA and tokens that are there. If it throws, the folder is as it was.
  */
 export function makeCertificates(folder: string, members: readonly CertifiedMember[]): void {
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  // A link counts even if its target is away.
+  const has = (name: string): boolean =>
+    lstatSync(join(folder, name), { throwIfNoEntry: false }) !== undefined;
+  // Some file systems ignore the case of names.
+  const reserved = members.find(({ id }) => ["ca", "client"].includes(id.toLowerCase()));
+  if (reserved !== undefined)
+    throw new CommandFailure(
+      exitCodes.usage,
+      `A member cannot be named ${reserved.id} here: its files would replace those of the CA or the administrator.`,
+    );
+  const names = ["ca", "client", ...members.map(({ id }) => id)];
+  const present = names.flatMap((name) => [`${name}.crt`, `${name}.key`]).filter(has);
+  const missing = ["ca.crt", "ca.key"].filter((name) => !existsSync(join(folder, name)));
+  if (present.length > 0 && missing.length > 0)
+    throw new CommandFailure(
+      exitCodes.conflict,
+      `Nothing was changed: ${folder} has ${present[0]}, but lacks ${missing.join(" and ")}. Put the files of the CA back for this call. For a new CA, name a new folder.`,
+    );
+
+  const created = mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const work = mkdtempSync(join(folder, ".unfinished-"));
+  try {
+    if (created !== undefined) writeFileSync(join(folder, ".gitignore"), "*\n");
+    writeCertificates(work, missing.length > 0 ? null : folder, members);
+    if (!has("tokens.json") && !has("client.token")) writeTokens(work);
+    moveAll(work, folder);
+  } catch (error) {
+    if (created !== undefined) rmSync(created, { recursive: true, force: true });
+    throw error;
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+  if (!has("tokens.json"))
+    note(
+      `warning: ${folder} has client.token, but no tokens.json. Give members the token file that the cluster has. For a new token and file, remove client.token first.`,
+    );
+}
+
+/** `caFolder`: where the CA is. Null makes a new one. */
+function writeCertificates(
+  folder: string,
+  caFolder: string | null,
+  members: readonly CertifiedMember[],
+): void {
   const file = (name: string): string => join(folder, name);
+  const ofCa = (name: string): string => join(caFolder ?? folder, name);
   const config = file("openssl.cnf");
   writeFileSync(config, requestConfig);
   const newKey = (name: string): void =>
@@ -45,7 +102,7 @@ export function makeCertificates(folder: string, members: readonly CertifiedMemb
   const request = (name: string, subject: string, ...more: readonly string[]): void =>
     openssl("req", "-new", "-config", config, "-key", file(`${name}.key`), "-subj", subject, ...more);
 
-  if (!existsSync(file("ca.key"))) {
+  if (caFolder === null) {
     newKey("ca");
     // While a CA is replaced, TLS finds the CA of a certificate without a key identifier by its name alone.
     const subject = `/CN=Rollcall CA ${randomBytes(4).toString("hex")}`;
@@ -57,7 +114,7 @@ export function makeCertificates(folder: string, members: readonly CertifiedMemb
     const common = ["basicConstraints = CA:FALSE", "authorityKeyIdentifier = keyid"];
     writeFileSync(file("extensions"), [...common, ...extensions].join("\n"));
     const serial = `0x${randomBytes(16).toString("hex")}`;
-    const ca = ["-CA", file("ca.crt"), "-CAkey", file("ca.key"), "-set_serial", serial];
+    const ca = ["-CA", ofCa("ca.crt"), "-CAkey", ofCa("ca.key"), "-set_serial", serial];
     const output = ["-days", days.certificate, "-extfile", file("extensions"), "-out", file(`${name}.crt`)];
     openssl("x509", "-req", "-sha256", "-in", file("request"), ...ca, ...output);
   };
@@ -70,17 +127,33 @@ export function makeCertificates(folder: string, members: readonly CertifiedMemb
   for (const name of ["openssl.cnf", "request", "extensions"]) rmSync(file(name), { force: true });
 }
 
-/**
- * Writes `tokens.json`, and the token of `client` with all rights to `client.token`, unless they are there.
- */
-export function makeTokens(folder: string): void {
-  const file = join(folder, "tokens.json");
-  if (existsSync(file)) return;
+function writeTokens(folder: string): void {
   const { token, sha256 } = newToken();
   writeFileSync(join(folder, "client.token"), `${token}\n`, { mode: 0o600 });
-  changeTokens(file, () => [
+  changeTokens(join(folder, "tokens.json"), () => [
     { name: "client", sha256, rights: accessRights, namespace: null, servicePrefix: null },
   ]);
+}
+
+/** Replaces no file before all are on the disk beside their targets. Links, owners and modes stay. */
+function moveAll(from: string, to: string): void {
+  const suffix = `.${randomBytes(4).toString("hex")}.new`;
+  const targets: string[] = [];
+  try {
+    for (const name of readdirSync(from)) {
+      const [source, path] = [join(from, name), join(to, name)];
+      const isNew = !existsSync(path);
+      if (!isNew && !statSync(path).isFile())
+        throw new CommandFailure(exitCodes.conflict, `Nothing was changed: ${path} is not a file.`);
+      const target = isNew ? path : realpathSync(path);
+      targets.push(target);
+      writeFileSync(target + suffix, readFileSync(source), { mode: 0o600, flush: true });
+      keepOwnerAndMode(isNew ? source : target, target + suffix);
+    }
+    for (const target of targets) renameSync(target + suffix, target);
+  } finally {
+    for (const target of targets) rmSync(target + suffix, { force: true });
+  }
 }
 
 function openssl(...args: readonly string[]): void {

@@ -70,7 +70,7 @@ export function changeTokens(
   for (const one of kept) note(one);
 }
 
-function keepOwnerAndMode(from: string, to: string): void {
+export function keepOwnerAndMode(from: string, to: string): void {
   const { uid, gid, mode } = statSync(from);
   const made = statSync(to);
   if (made.uid !== uid || made.gid !== gid) chownSync(to, uid, gid);

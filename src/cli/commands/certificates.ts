@@ -2,7 +2,7 @@ import { readdirSync } from "node:fs";
 import type { Command } from "commander";
 import { options } from "../../base/config/options.ts";
 import { hostOfUrl } from "../../base/lib/host-and-port.ts";
-import { makeCertificates, makeTokens } from "../access/certificates.ts";
+import { makeCertificates } from "../access/certificates.ts";
 import type { GlobalOptions } from "../global-options.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { asJson, note, print } from "../output/output.ts";
@@ -15,7 +15,6 @@ export function define(command: Command): void {
     .addHelpText("after", help)
     .action((folder: string, { members, names }: { readonly members: string; readonly names: string }) => {
       makeCertificates(folder, membersIn(members, names));
-      makeTokens(folder);
       if (command.optsWithGlobals<GlobalOptions>().output === "json")
         print(asJson({ folder, files: readdirSync(folder).toSorted() }));
       note(`${folder} has the files. Keep ca.key away from the members.`);
@@ -23,7 +22,7 @@ export function define(command: Command): void {
 }
 
 function membersIn(members: string, names: string): Parameters<typeof makeCertificates>[1] {
-  const more = names.split(",").filter((name) => name !== "");
+  const more = names.split(/[\s,]+/).filter((name) => name !== "");
   try {
     return options.members.parse(members).map(({ id, peerUrl }) => {
       const host = hostOfUrl(peerUrl);
@@ -43,4 +42,5 @@ Needs openssl. The certificates are valid for a year, and the certificate author
   client.token            the administrator's token, with all rights
   tokens.json             what clients may do, for --auth-tokens-file
 
-A second call makes new certificates, and keeps the certificate authority and the token.`;
+A second call makes new certificates, and keeps the certificate authority and the token. It needs ca.key.
+A call that fails changes nothing. Git ignores a folder that the command has created.`;

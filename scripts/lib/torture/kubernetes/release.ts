@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Json } from "../../../../src/api/types.ts";
-import { makeCertificates, makeTokens } from "../../../../src/cli/access/certificates.ts";
+import { makeCertificates } from "../../../../src/cli/access/certificates.ts";
 import { releases, type ReleaseName } from "../../../../test/release/releases.ts";
 import { waitFor } from "../../../../test/support/wait-for.ts";
 import { execute, type Namespace } from "./namespace.ts";
@@ -110,7 +110,6 @@ export class Release {
     makeCertificates(this.folder, [
       { id: "rollcall", hosts: [`rollcall.${name}.svc`, `*.rollcall-members.${name}.svc`] },
     ]);
-    makeTokens(this.folder);
     const files = ["tls.crt", "tls.key", "ca.crt", "tokens.json"].map(
       (key) => `--from-file=${key}=${join(this.folder, key.replace("tls", "rollcall"))}`,
     );
