@@ -82,6 +82,10 @@ function reasonOf({ code = "", message, rawPacket }: UnreadableError): Reason {
         status: 408,
         error: new RollcallError("invalid_argument", "The request did not arrive in time."),
       };
+    case "HPE_INVALID_URL":
+      return badRequest(
+        `This is not a valid HTTP request: ${message}. Percent-encode the characters of a URL that are not ASCII, such as z%C3%BCrich.`,
+      );
     default:
       return badRequest(`This is not a valid HTTP request: ${message}.`);
   }
