@@ -27,6 +27,11 @@ export class CommandFailure extends Error {
     this.name = "CommandFailure";
     this.exitCode = exitCode;
   }
+
+  /** The same failure, as one of many. */
+  about(name: string): CommandFailure {
+    return new CommandFailure(this.exitCode, `${name}: ${this.message}`);
+  }
 }
 
 const byStatus: Readonly<Record<number, number>> = {

@@ -132,8 +132,7 @@ function leadingWords(
   const flags: string[] = [];
   for (let i = 0; i < args.length; i += 1) {
     const arg = args[i]!;
-    // The value may be attached, as in -ojson and --output=json.
-    const flag = /^(--[^=]*|-.)/s.exec(arg)?.[0];
+    const flag = flagIn(arg);
     if (flag === undefined) words.push(arg);
     else {
       const option = globals.find(({ short, long }) => flag === short || flag === long);
@@ -143,6 +142,11 @@ function leadingWords(
     }
   }
   return { words, flags };
+}
+
+/** Its value may be attached, as in -ojson and --output=json. Undefined if the argument is no option. */
+export function flagIn(arg: string): string | undefined {
+  return /^(--[^=]*|-.)/s.exec(arg)?.[0];
 }
 
 function usage(message: string): CommandFailure {

@@ -8,6 +8,7 @@ import { StartError } from "../base/config/start-error.ts";
 import { nearestName } from "../base/lib/nearest-name.ts";
 import { RegistryError } from "../client/errors.ts";
 import { addGlobalOptions, trustCa, type GlobalOptions } from "./global-options.ts";
+import { refuseEmptyValues } from "./empty-values.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { commandThatShows, nounNames, preferredArguments, preferredWords, verbs } from "./grammar.ts";
 import { note, print } from "./output/output.ts";
@@ -344,7 +345,12 @@ function buildProgram(): Command {
     })
     .hook("preSubcommand", (_program, command) => defineOptions(command))
     .hook("preAction", (_program, command) => {
-      warnOfIgnoredOptions(program);
+      const ignored = ignoredOptions(program);
+      refuseEmptyValues(command, ignored);
+      // Only a warning, because an alias or a script may give the same flags to every command.
+      for (const option of ignored)
+        if (program.getOptionValueSource(option) === "cli")
+          note(`warning: --${option} has no effect on ${program.args[0]}.`);
       const { caFile } = command.optsWithGlobals<GlobalOptions>();
       // The agent trusts its CA for the members alone, and `dev` calls no cluster but its own.
       if (caFile !== undefined && !["agent", "dev"].includes(program.args[0]!)) trustCa(caFile);
@@ -367,14 +373,11 @@ function buildProgram(): Command {
   return program;
 }
 
-/** Only a warning, because an alias or a script may give the same flags to every command. */
-function warnOfIgnoredOptions(program: Command): void {
-  const [name = "", verb] = program.args;
+function ignoredOptions({ args: [name = "", verb] }: Command): readonly (keyof GlobalOptions)[] {
   // Of the commands for holds, only this one is about a namespace.
-  if (name === "holds" && verb === "release") return;
-  for (const option of entries.get(name)?.ignores ?? [])
-    if (program.getOptionValueSource(option) === "cli")
-      note(`warning: --${option} has no effect on ${name}.`);
+  if (name === "holds" && verb === "release") return [];
+  if (name === "agent" && verb === "validate") return ["namespace", "timeout"];
+  return entries.get(name)?.ignores ?? [];
 }
 
 /** With the options of every command, which otherwise are loaded only for the command that runs. */
@@ -448,6 +451,8 @@ export async function run(args: readonly string[]): Promise<number> {
       const { message, exitCode } = (await import("./requests/api.ts")).failureOf(error);
       return complain(message, exitCode);
     }
+    // The system has refused something, such as a folder that cannot be made.
+    if (error instanceof Error && "syscall" in error) return complain(`${error.message}.`, exitCodes.failed);
     throw error;
   }
 }

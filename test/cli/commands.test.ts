@@ -499,7 +499,7 @@ test.each([
 
 test("every field that is wrong is told once", async () => {
   const { url } = await servedMember();
-  const flags = ["--host", "", "--port", "70000", "-s", url];
+  const flags = ["--host", "a b", "--port", "70000", "-s", url];
   const { status, noted } = await rollcall("register", "web", "a1", ...flags);
   expect(status).toBe(8);
   expect(noted.match(/--port/g)).toHaveLength(1);
@@ -528,7 +528,8 @@ test.each([
   [["override", "web", "a1"], /give --status, --weight or --tag, or --clear/],
   [["override", "web", "a1", "--weight", "0"], /--reason is missing/],
   [["recover", "some-folder", "--i-accept-data-loss"], /with --config, or give --data/],
-  [["restore", "file", "--data", ""], /must not be empty/],
+  [["restore", "file", "--data", ""], /--data is empty/],
+  [["run", "--service", "web", "--port", "1", ""], /the name of the program is empty/],
   [["restore", "file", "--data", "d", "--id", "n1", "--peer-url", "n1:7501"], /must be http:\/\/HOST:PORT/],
 ])("%j is wrong usage", async (args, words) => {
   const { status, noted } = await rollcall(...args);
@@ -669,7 +670,7 @@ test("keys delete --prefix leaves a key that has changed since it was listed, an
       : { body: { revision: 7 } };
   });
   expect(await rollcall("keys", "delete", "etcd", "a", "--prefix", "--yes", "-s", url)).toEqual({
-    status: 1,
+    status: 4,
     printed: "1 of 2 keys deleted.\n",
     noted: expect.stringMatching(/a2: .*It has revision 6/),
   });
@@ -708,7 +709,7 @@ test("services that were stopped are hidden, and those whose last instance expir
   );
   expect(await listed("--all")).toBe("web ");
   const refused = await rollcall("forget", "web", "-s", url);
-  expect(refused).toMatchObject({ status: 1, printed: "0 of 1 service forgotten.\n" });
+  expect(refused).toMatchObject({ status: 4, printed: "0 of 1 service forgotten.\n" });
   expect(refused.noted).toContain("the service web has 1 instance; it can be removed when that is gone");
   expect((await rollcall("forget", "-s", url)).status).toBe(2);
 });

@@ -162,7 +162,7 @@ test.each(["drain", "deregister", "instances"])(
     const { ask } = await cluster();
     expect(await ask(`${command}  --host 10.0.0.1`)).toMatchObject({
       status: 2,
-      noted: "rollcall: The name of the service is empty.\n",
+      noted: expect.stringContaining("the argument <service> is empty"),
     });
   },
 );

@@ -9,13 +9,9 @@ import { z } from "zod";
 import { commandNames } from "../../src/cli/program.ts";
 import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import * as schemas from "../../src/api/schemas.ts";
-import { must } from "../../src/cluster/raft/assert.ts";
-import { backupBytes, backupFormat } from "../../src/cluster/replica/snapshots/backup.ts";
-import type { SnapshotSource } from "../../src/cluster/replica/ports.ts";
 import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts";
-import { openMemberStorage } from "../../src/cluster/storage/open-member.ts";
 import { rollcall } from "./commands.ts";
-import { servedMember } from "./served-member.ts";
+import { backupOfNothing, servedMember } from "./served-member.ts";
 import { withIssuer } from "../serving/logins/harness.ts";
 import { restoring } from "../support/records.ts";
 
@@ -309,17 +305,3 @@ test("every command prints JSON as its schema says", async () => {
     }
   }
 });
-
-async function backupOfNothing(): Promise<AsyncIterable<Uint8Array>> {
-  const storage = await openMemberStorage({ dir: at("n1"), memberId: "n1" });
-  const source = await new Promise<SnapshotSource>((resolve) => {
-    must(storage.state, "a member").openSnapshot((_failure, opened) => resolve(must(opened, "a snapshot")));
-  });
-  const header = { format: backupFormat, clusterId: "c1", member: "n1", index: 1, term: 1, version: "0" };
-  const parts: Uint8Array[] = [];
-  for await (const part of backupBytes(source, header)) parts.push(part);
-  await storage.close();
-  return (async function* () {
-    yield* parts;
-  })();
-}

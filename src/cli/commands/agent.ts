@@ -2,12 +2,13 @@ import { InvalidArgumentError, Option, type Command } from "commander";
 import type { AgentFlags } from "../../agent/setup.ts";
 import { isNetwork, networkRule } from "../../base/net/networks.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { print } from "../output/output.ts";
+import type { GlobalOptions } from "../global-options.ts";
+import { asJson, print } from "../output/output.ts";
 
 /** The flags have the names that `consul agent` gives them. */
 export function define(command: Command): void {
   const paths: string[] = [];
-  const addPath = (path: string): void => void paths.push(path);
+  const addPath = (path: string): string => (paths.push(path), path);
   const flags = (): AgentFlags => {
     const hasServers = command.getOptionValueSourceWithGlobals("server") !== "default";
     return { ...command.optsWithGlobals<AgentFlags>(), paths, ...(!hasServers && { server: [] }) };
@@ -47,7 +48,9 @@ export function define(command: Command): void {
       paths.push(...more);
       if (paths.length === 0)
         throw new CommandFailure(exitCodes.usage, "agent validate needs a folder or a file.");
-      print(await (await import("../../agent/validate.ts")).validate(flags()));
+      const report = await (await import("../../agent/validate.ts")).validate(flags());
+      const isJson = command.optsWithGlobals<GlobalOptions>().output === "json";
+      print(isJson ? asJson(report.split("\n")) : report);
     });
 }
 

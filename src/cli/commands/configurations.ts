@@ -65,7 +65,7 @@ export function define(configurations: Command): void {
   );
 
   onOne("put", "publishes a configuration")
-    .argument("[content]")
+    .argument("[content]", "- takes what is piped in")
     .option(...fileOption)
     .option(
       "--type <type>",
@@ -124,23 +124,30 @@ export function define(configurations: Command): void {
     .action(async (dataId: string, { group, purge }: Options, command: Command) => {
       const context = contextOf(command);
       // The API accepts the deletion of what does not exist, which would hide a typing error.
-      if (purge !== true) await latest(context, { group, dataId });
+      const { deleted } = await latestOrDeleted(context, { group, dataId });
       const written = await context.api.writeOnce(
         "DELETE",
         pathOf(context, { group, dataId }, { purge: purge && "true" }),
       );
-      context.printDone(`${group}/${dataId} was ${purge === true ? "erased" : "deleted"}.`, written, [
-        dataId,
-      ]);
+      const done =
+        purge === true ? "was erased" : deleted === undefined ? "was deleted" : "is deleted already";
+      context.printDone(`${group}/${dataId} ${done}.`, written, [dataId]);
     });
 
   onOne("restore", "publishes a deleted configuration again").action(
     async (dataId: string, { group }: Options, command: Command) => {
       const context = contextOf(command);
       const path = `${configurationPath({ group, dataId })}/restore${queryOf(context)}`;
-      context.printDone(`${group}/${dataId} was restored.`, await context.api.writeOnce("POST", path), [
-        dataId,
-      ]);
+      try {
+        const written = await context.api.writeOnce("POST", path);
+        context.printDone(`${group}/${dataId} was restored.`, written, [dataId]);
+      } catch (error) {
+        if (!(error instanceof CommandFailure) || error.exitCode !== exitCodes.conflict) throw error;
+        // A restore repeats the last version. Any other content was published in its place.
+        const { content, earlier } = await latest(context, { group, dataId });
+        if (earlier[0]?.content !== content) throw error;
+        context.printDone(`${group}/${dataId} is restored already.`, {}, [dataId]);
+      }
     },
   );
 
@@ -181,10 +188,16 @@ function latest(context: Context, name: ConfigurationName): Promise<Configuratio
 /** A deleted configuration keeps its history. */
 function latestOrDeleted(context: Context, name: ConfigurationName): Promise<Configuration> {
   return latest(context, name).catch((error: unknown) => {
-    if (!(error instanceof CommandFailure) || error.exitCode !== exitCodes.notFound) throw error;
+    if (!isNotFound(error)) throw error;
     const path = pathOf(context, name, { consistency: "linearizable", deleted: "true" });
-    return context.api.get<Configuration>(path).catch(() => Promise.reject(error));
+    return context.api.get<Configuration>(path).catch((second: unknown) => {
+      throw isNotFound(second) ? error : second;
+    });
   });
+}
+
+function isNotFound(error: unknown): boolean {
+  return error instanceof CommandFailure && error.exitCode === exitCodes.notFound;
 }
 
 function deletedInWords({ group, dataId }: ConfigurationName): string {
@@ -252,7 +265,7 @@ async function publish(
   if (!isUtf8(bytes)) throw new CommandFailure(exitCodes.invalid, "A configuration must be text in UTF-8.");
   const path = pathOf(context, { group, dataId });
   const present = await context.api.get<Configuration>(path).catch((error: unknown) => {
-    if (error instanceof CommandFailure && error.exitCode === exitCodes.notFound) return null;
+    if (isNotFound(error)) return null;
     throw error;
   });
   const body = { content: bytes.toString(), type: type ?? present?.type ?? typeOfName(dataId), ifMd5 };
@@ -265,6 +278,12 @@ async function publish(
 }
 
 async function exportAll(context: Context, file: string): Promise<void> {
+  const query = queryOf(context, { limit: 1, consistency: "linearizable" });
+  if ((await context.api.get<ConfigurationList>(`/v1/configurations${query}`)).configurations.length === 0)
+    throw new CommandFailure(
+      exitCodes.notFound,
+      `The namespace ${context.namespace} has no configuration. Nothing was exported.`,
+    );
   const { parts } = await context.api.download(
     `/v1/configurations/export${queryOf(context, { consistency: "linearizable" })}`,
   );

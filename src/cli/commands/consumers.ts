@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { servicePath } from "../../client/cluster/paths.ts";
 import { limitOption, printClients } from "../output/client-table.ts";
 import { contextOf } from "../context.ts";
-import { serviceName } from "../instances/instance-arguments.ts";
+import { readName } from "../../base/lib/written-names.ts";
 
 export function define(command: Command): void {
   command
@@ -10,7 +10,7 @@ export function define(command: Command): void {
     .addOption(limitOption())
     .addHelpText("after", help)
     .action((service: string) => {
-      const path = `${servicePath(contextOf(command).namespace, serviceName(service))}/consumers`;
+      const path = `${servicePath(contextOf(command).namespace, readName(service))}/consumers`;
       return printClients(command, path, [{ title: "READS", of: ({ reads }) => reads }]);
     });
 }

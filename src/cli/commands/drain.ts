@@ -12,6 +12,7 @@ import { duration } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addInstanceArguments, namedInstance } from "../instances/instance-arguments.ts";
+import { changeEach } from "../instances/many.ts";
 import { note } from "../output/output.ts";
 import { PollWaiter, serviceTitle } from "../instances/polls.ts";
 import { existingInstance, overrideWins } from "../requests/registry.ts";
@@ -66,9 +67,17 @@ export function define(command: Command): void {
           done: "drained",
           takesOut: true,
           concerns: isDrainable,
+          isOpen: (instance) => isDrainable(instance) && instance.status !== "draining",
           make,
-          missing,
-          isKnownToAll,
+          settle: async (others) => {
+            // Only the response to a drain says that the subscribers know.
+            const propagated = drains.size > 0;
+            for (const { item, result } of await changeEach(others, (one) =>
+              context.api.get<Json<"polling">>(`${instancePath(one)}/drain`),
+            ))
+              drains.set(item, { revision: item.instance.revision, propagated, polling: result });
+            return { missing: await missing(), isKnownToAll: [...drains.values()].every(isKnownToAll) };
+          },
         });
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };
       const drained = await make(name);

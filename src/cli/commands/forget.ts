@@ -43,7 +43,7 @@ export function define(command: Command): void {
       const forgotten = outcomes.filter(({ failure }) => failure === undefined).map(({ item }) => item);
       const count = `${forgotten.length} of ${counted(names.length, "service")}`;
       context.printDone(`${count} forgotten.`, { forgotten }, forgotten.map(writeName));
-      mustHaveWorked(outcomes);
+      mustHaveWorked(outcomes.flatMap(({ failure }) => failure ?? []));
     });
 }
 

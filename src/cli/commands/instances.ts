@@ -4,12 +4,12 @@ import type { InstanceJson, Json } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { flagFor, isPermanent, remarkOn } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
-import { writeInstance, writeName } from "../../base/lib/written-names.ts";
+import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
 import type { InstanceName } from "../../client/cluster/paths.ts";
 import { collect, once } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { serviceAndId, serviceName } from "../instances/instance-arguments.ts";
+import { serviceAndId } from "../instances/instance-arguments.ts";
 import { asText, note, type Column } from "../output/output.ts";
 import { writeSplit } from "../../base/lib/traffic-split.ts";
 import { existingInstance, instancesOf, knowsService, mustKnowService } from "../requests/registry.ts";
@@ -84,7 +84,7 @@ async function meaningOf(
 ): Promise<{ readonly service?: string; readonly id?: string }> {
   if (word === undefined) return {};
   if (second !== undefined) return serviceAndId(word, second);
-  const whole = { service: serviceName(word) };
+  const whole = { service: readName(word) };
   if (word !== "list" && !word.includes("/")) return whole;
   const isService = await knowsService(api, namespace, whole.service).catch((error: unknown) => {
     // The token does not cover the name, or no service can have it.

@@ -74,7 +74,7 @@ export function define(keys: Command): void {
 
   subcommand("put", "creates or changes a key")
     .argument("<key>")
-    .argument("[value]")
+    .argument("[value]", "- takes what is piped in")
     .option(...fileOption)
     .option(
       "--if-revision <n>",
@@ -196,10 +196,7 @@ async function deleteAll(
     );
   const deleted = outcomes.filter(({ failure }) => failure === undefined).map(({ item }) => item.key);
   printDone(`${deleted.length} of ${counted(keys.length, "key")} deleted.`, { deleted }, deleted);
-  mustHaveWorked(
-    [],
-    outcomes.flatMap(({ item, failure }) => (failure === undefined ? [] : `${item.key}: ${failure}`)),
-  );
+  mustHaveWorked(outcomes.flatMap(({ item, failure }) => failure?.about(item.key) ?? []));
 }
 
 const help = `

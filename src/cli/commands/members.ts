@@ -48,7 +48,16 @@ export function define(member: Command): void {
     .action(async (id: string, urls: Urls) => {
       const { api, printDone } = contextOf(add);
       await api.get<Cluster>("/v1/cluster");
-      await api.writeOnce("POST", "/v1/cluster/members", { id, ...urls });
+      try {
+        await api.writeOnce("POST", "/v1/cluster/members", { id, ...urls });
+      } catch (error) {
+        if (!(error instanceof CommandFailure) || error.exitCode !== exitCodes.conflict) throw error;
+        const known = (await api.get<Cluster>("/v1/cluster")).members.find((one) => one.id === id);
+        // One that the leader does not reach may have lost its data, and needs `replace`.
+        const isSame = known?.peerUrl === urls.peerUrl && known.clientUrl === urls.clientUrl;
+        if (!isSame || known.reachable !== true) throw error;
+        return printDone(`${id} is a ${known.voter ? "voter" : "learner"} already.`, { id, ...urls });
+      }
       printDone(`${id} was added as a learner; ${rollcall} members promote ${id} makes it a voter.`, {
         id,
         ...urls,

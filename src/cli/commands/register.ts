@@ -6,9 +6,10 @@ import { instancePath, namedNamespace } from "../../client/cluster/paths.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { contextOf, type Context } from "../context.ts";
 import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../instances/declaration.ts";
-import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { CommandFailure, exitCodeOf } from "../exit-codes.ts";
 import { readInstances } from "../instances/instance-file.ts";
 import { serviceAndId } from "../instances/instance-arguments.ts";
+import { mustHaveWorked } from "../instances/many.ts";
 import { note } from "../output/output.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 
@@ -102,7 +103,11 @@ async function registerFile(context: Context, file: string): Promise<void> {
     results.push(...response.results);
   }
   const refusals = results.flatMap((result, index) =>
-    "detail" in result ? [`${nameIn(instances[index])}: ${result.detail}`] : [],
+    "detail" in result
+      ? new CommandFailure(exitCodeOf(result.status, result.outcome), result.detail).about(
+          nameIn(instances[index]),
+        )
+      : [],
   );
   const registered = new Map<string, number>();
   for (const [index, result] of results.entries()) {
@@ -119,7 +124,7 @@ async function registerFile(context: Context, file: string): Promise<void> {
   const names = [...registered.values()].map((index) => nameIn(instances[index]));
   const count = `${registered.size} of ${counted(instances.length, "instance")}`;
   context.printDone(`${count} registered.`, { results }, names);
-  if (refusals.length > 0) throw new CommandFailure(exitCodes.failed, refusals.join("\n"));
+  mustHaveWorked(refusals);
 }
 
 function nameIn({ service, id }: Readonly<Record<string, unknown>> = {}): string {

@@ -5,7 +5,9 @@ import { duration } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../instances/declaration.ts";
 import { CommandFailure } from "../exit-codes.ts";
+import { flagIn } from "../grammar.ts";
 import { openRegistry } from "../instances/keep-registered.ts";
+import { note } from "../output/output.ts";
 import { Supervisor } from "../supervisor/supervisor.ts";
 
 interface Options extends DeclarationOptions {
@@ -32,6 +34,12 @@ export function define(command: Command): void {
     )
     .addHelpText("after", help)
     .action(async ([program = "", ...args]: readonly string[], options: Options) => {
+      if (program === "") command.error("error: the name of the program is empty");
+      const taken = optionsAfterProgram(command);
+      if (taken.length > 0)
+        note(
+          `warning: run has taken ${taken.join(", ")} for itself, and does not pass that on to ${program}. Put -- before the program.`,
+        );
       const context = contextOf(command);
       const { service, id, port, restart } = options;
       if (port === undefined) command.error("error: --port is missing: the port that the program listens on");
@@ -47,6 +55,23 @@ export function define(command: Command): void {
       const supervisor = new Supervisor(openRegistry(context), context.connection.servers, supervised);
       throw new CommandFailure(await supervisor.run(), "");
     });
+}
+
+/** Without their values, which may be secrets. */
+function optionsAfterProgram({ options, parent }: Command): readonly string[] {
+  const known = [...options, ...parent!.options];
+  const { rawArgs } = parent as Command & { readonly rawArgs: readonly string[] };
+  const taken = new Set<string>();
+  // The first is `run`, and the second the program.
+  let words = 0;
+  for (let i = 0; i < rawArgs.length && rawArgs[i] !== "--"; i += 1) {
+    const flag = flagIn(rawArgs[i]!);
+    const option = known.find(({ short, long }) => flag !== undefined && [short, long].includes(flag));
+    if (option === undefined) words += 1;
+    else if (words >= 2) taken.add(flag!);
+    if (option?.required === true && rawArgs[i] === flag) i += 1;
+  }
+  return [...taken];
 }
 
 const help = `

@@ -143,7 +143,8 @@ The old one works too, under the name ${old}. When all programs have the new one
     async (options: Options) => {
       const file = fileIn(options);
       if (file === null) return listStored(contextOf(list));
-      const rows = tokensIn(file) ?? [];
+      const rows = tokensIn(file);
+      if (rows === null) throw new CommandFailure(exitCodes.notFound, `There is no ${file}.`);
       contextOf(list).printTable({
         rows,
         columns: [

@@ -115,8 +115,13 @@ export class LocalCluster {
       );
     }
     const { listen } = parseJsonFile(readConfigFile(join(folder, "n1.json")).text).value as {
-      readonly listen: string;
+      readonly listen?: unknown;
     };
+    if (typeof listen !== "string" || !listen.startsWith("127.0.0.1:"))
+      throw new CommandFailure(
+        exitCodes.conflict,
+        `${shown(folder)} has an n1.json that dev has not written. Name another folder with --data.`,
+      );
     const portBefore = Number(listen.split(":").at(-1)) - 1;
     if (portBefore !== port) {
       throw new CommandFailure(

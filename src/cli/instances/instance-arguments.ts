@@ -2,13 +2,6 @@
 
 import type { Command } from "commander";
 import { readName } from "../../base/lib/written-names.ts";
-import { CommandFailure, exitCodes } from "../exit-codes.ts";
-
-/** Throws a CommandFailure for an empty word, which usually is a shell variable that is not set. */
-export function serviceName(word: string): string {
-  if (word === "") throw new CommandFailure(exitCodes.usage, "The name of the service is empty.");
-  return readName(word);
-}
 
 /** For commands that need an instance. */
 export function addInstanceArguments(command: Command): Command {
@@ -39,7 +32,7 @@ export function serviceAndId(
   first: string,
   second: string | undefined,
 ): { readonly service: string; readonly id?: string } {
-  if (second !== undefined) return { service: serviceName(first), id: readName(second) };
+  if (second !== undefined) return { service: readName(first), id: readName(second) };
   const [, service = first, id] = /^([^/]+)\/(.+)$/s.exec(first) ?? [];
-  return { service: serviceName(service), ...(id !== undefined && { id: readName(id) }) };
+  return { service: readName(service), ...(id !== undefined && { id: readName(id) }) };
 }

@@ -26,7 +26,7 @@ export const parallelMax = 16;
 export interface Outcome<Item, Result> {
   readonly item: Item;
   readonly result?: Result;
-  readonly failure?: string;
+  readonly failure?: CommandFailure;
 }
 
 /** Changes them all, whichever of them fail. `change` rejects with a CommandFailure. */
@@ -43,7 +43,7 @@ export async function changeEach<Item, Result>(
         return { item, result: await change(item) };
       } catch (error) {
         if (!(error instanceof CommandFailure)) throw error;
-        return { item, failure: error.message };
+        return { item, failure: error };
       } finally {
         done += 1;
         progress.report(`${done} of ${items.length}`);
@@ -55,11 +55,14 @@ export async function changeEach<Item, Result>(
   return outcomes;
 }
 
-/** Throws a CommandFailure with all that went wrong, if anything did. `others`: what else did. */
-export function mustHaveWorked(
-  outcomes: readonly Outcome<unknown, unknown>[],
-  others: readonly string[] = [],
-): void {
-  const failures = [...outcomes.flatMap(({ failure }) => failure ?? []), ...others];
-  if (failures.length > 0) throw new CommandFailure(exitCodes.failed, failures.join("\n"));
+/** Throws one CommandFailure for all, with the status that they share. An unknown outcome is never hidden. */
+export function mustHaveWorked(failures: readonly CommandFailure[]): void {
+  const codes = new Set(failures.map(({ exitCode }) => exitCode));
+  const [first] = codes;
+  if (first === undefined) return;
+  const mixed = codes.has(exitCodes.unknown) ? exitCodes.unknown : exitCodes.failed;
+  throw new CommandFailure(
+    codes.size === 1 ? first : mixed,
+    failures.map(({ message }) => message).join("\n"),
+  );
 }

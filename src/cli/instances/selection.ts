@@ -11,16 +11,15 @@ import { hostAndPort, withoutBrackets } from "../../base/lib/host-and-port.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { compareText } from "../../base/lib/names.ts";
 import { remarkOn } from "../../api/diagnosis/service.ts";
-import { writeInstance, writeName } from "../../base/lib/written-names.ts";
+import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
 import { collect, once } from "../arguments.ts";
 import type { Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { serviceName } from "./instance-arguments.ts";
 import { changeEach, mustAgree, mustHaveWorked, parallelMax } from "./many.ts";
 import { ownRights } from "../requests/examine.ts";
 import { warningOnOthers } from "./other-namespaces.ts";
 import { asText, forPeople, note, type Column } from "../output/output.ts";
-import { instancesOf, namespaceNames, servicesIn } from "../requests/registry.ts";
+import { instancesOf, knowsService, namespaceNames, servicesIn } from "../requests/registry.ts";
 
 export interface SelectionOptions {
   readonly host?: string;
@@ -44,16 +43,22 @@ export interface Target {
 export interface Change<Result extends object> {
   /** What happens to them, as in "3 instances will be drained". */
   readonly done: string;
-  /** Whether it changes anything for this instance. */
+  /** Whether the request is sent for this instance. */
   readonly concerns: (instance: InstanceJson) => boolean;
+  /** Whether the change would alter it, if that is not the same. */
+  readonly isOpen?: (instance: InstanceJson) => boolean;
   /** Whether clients stop using the instances. */
   readonly takesOut: boolean;
   /** Rejects with a CommandFailure. */
   readonly make: (target: Target) => Promise<Result>;
-  /** What is still missing once they are changed, in sentences. Such a command has not worked. It may update `results`. */
-  readonly missing?: (results: readonly Result[]) => Promise<readonly string[]>;
-  /** Whether all consumers know of the change. */
-  readonly isKnownToAll?: (result: Result) => boolean;
+  /** Waits until the change is in effect, also for `others`, which match and were not changed. It may update the results. */
+  readonly settle?: (others: readonly Target[]) => Promise<Settled>;
+}
+
+interface Settled {
+  /** What is still missing, in sentences. Such a command has not worked. */
+  readonly missing: readonly string[];
+  readonly isKnownToAll: boolean;
 }
 
 const targetsShown = 1_000;
@@ -80,13 +85,17 @@ export function addSelectionOptions(command: Command): Command {
     });
 }
 
-export function selects({ host, zone, version, withTag, all }: SelectionOptions): boolean {
-  return all === true || (host ?? zone ?? version ?? withTag) !== undefined;
+export function selects(options: SelectionOptions): boolean {
+  return options.all === true || hasFilter(options);
+}
+
+function hasFilter({ host, zone, version, withTag }: SelectionOptions): boolean {
+  return (host ?? zone ?? version ?? withTag) !== undefined;
 }
 
 /**
- * `operands`: nothing, or the service to which the change is limited. Throws a CommandFailure if there are no such
- * instances, or if one could not be changed.
+ * `operands`: nothing, or the service to which the change is limited. Throws a CommandFailure if no instance matches,
+ * or if one could not be changed.
  */
 export async function changeSelected<Result extends object>(
   context: Context,
@@ -101,46 +110,58 @@ export async function changeSelected<Result extends object>(
     );
   if (options.all === true && service === undefined)
     throw new CommandFailure(exitCodes.usage, "--all needs the name of a service.");
-  const onlyService = service === undefined ? undefined : serviceName(service);
-  const all = await instancesIn(context, onlyService, options.allNamespaces === true);
+  const onlyService = service === undefined ? undefined : readName(service);
+  // An old list could show a state that no longer holds, or lack an instance.
+  const fresh = { status: "any", consistency: "linearizable" } as const;
+  const all = await instancesIn(context, onlyService, options.allNamespaces === true, fresh);
   const selected = all.filter(({ instance }) => isSelected(instance, options));
   const targets = selected.filter(({ instance }) => change.concerns(instance));
   const warnOfRest = async (): Promise<boolean> => {
-    const warning = await warningOnRest(context, onlyService, options, change.concerns);
+    const warning = await warningOnRest(context, onlyService, options, change.isOpen ?? change.concerns);
     if (warning !== "") note(warning);
     return warning !== "";
   };
-  if (targets.length === 0) {
+  // A name that matches nothing may be misspelt. A service that is known and empty is not.
+  const isEmptied = async (): Promise<boolean> =>
+    !hasFilter(options) && knowsService(context.api, context.namespace, onlyService!);
+  if (selected.length === 0 && !(await isEmptied())) {
     await warnOfRest();
-    const statuses = [...new Set(selected.map(({ instance }) => instance.status))].join(" or ");
-    const why =
-      selected.length === 0 ? whatThereIs(all, options) : ` The matching instances are ${statuses}.`;
     throw new CommandFailure(
       exitCodes.notFound,
-      `There is no instance ${inWords(options)} to be ${change.done}.${why}`,
+      `There is no instance ${inWords(options)} to be ${change.done}.${whatThereIs(all, options)}`,
     );
   }
-  const columns = columnsFor(options, change.takesOut ? leftWithout(all, targets) : new Set());
-  const scope = options.allNamespaces === true ? "all namespaces" : `namespace ${context.namespace}`;
-  note(`In ${scope}, ${counted(targets.length, "instance")} ${inWords(options)} will be ${change.done}:`);
-  note(asText({ rows: targets.slice(0, targetsShown), columns, json: null }, forPeople));
-  if (targets.length > targetsShown) note(`And ${targets.length - targetsShown} more.`);
-  if (options.yes !== true) await mustAgree();
+  if (targets.length > 0) {
+    const columns = columnsFor(options, change.takesOut ? leftWithout(all, targets) : new Set());
+    const scope = options.allNamespaces === true ? "all namespaces" : `namespace ${context.namespace}`;
+    note(`In ${scope}, ${counted(targets.length, "instance")} ${inWords(options)} will be ${change.done}:`);
+    note(asText({ rows: targets.slice(0, targetsShown), columns, json: null }, forPeople));
+    if (targets.length > targetsShown) note(`And ${targets.length - targetsShown} more.`);
+    if (options.yes !== true) await mustAgree();
+  }
 
   const outcomes = await changeEach(targets, change.make);
-  const successes = outcomes.flatMap(({ result }) => result ?? []);
-  const missing = await change.missing?.(successes);
+  const settled = await change.settle?.(selected.filter(({ instance }) => !change.concerns(instance)));
   const results = outcomes.map(({ item: { namespace, service, id }, result, failure }) => {
     const name = { namespace, service, id };
-    return failure === undefined ? { ...name, ok: true, ...result } : { ...name, ok: false, detail: failure };
+    return failure === undefined
+      ? { ...name, ok: true, ...result }
+      : { ...name, ok: false, detail: failure.message };
   });
-  const count = `${successes.length} of ${counted(targets.length, "instance")}`;
   const names = outcomes.flatMap(({ item, failure }) => (failure === undefined ? [writeInstance(item)] : []));
-  context.printDone(`${count} ${inWords(options)} ${change.done}.`, { results }, names);
+  const statuses = [...new Set(selected.map(({ instance }) => instance.status))].join(" or ");
+  const sentence =
+    targets.length > 0
+      ? `${names.length} of ${counted(targets.length, "instance")} ${inWords(options)} ${change.done}.`
+      : `No instance ${inWords(options)} needs to be ${change.done}.${statuses && ` The matching instances are ${statuses}.`}`;
+  context.printDone(sentence, { results }, names);
   // Last, so that reading the whole registry does not delay the change.
   const hasWarned = await warnOfRest();
-  mustHaveWorked(outcomes, missing);
-  if (change.isKnownToAll !== undefined && successes.every(change.isKnownToAll))
+  mustHaveWorked([
+    ...outcomes.flatMap(({ failure }) => failure ?? []),
+    ...(settled?.missing ?? []).map((text) => new CommandFailure(exitCodes.failed, text)),
+  ]);
+  if (settled?.isKnownToAll === true)
     note(hasWarned ? `The consumers of the ${change.done} instances know.` : "All consumers know.");
 }
 
@@ -151,8 +172,7 @@ export async function warningOnRest(
   options: SelectionOptions,
   concerns: (instance: InstanceJson) => boolean,
 ): Promise<string> {
-  const { host, zone, version, withTag, allNamespaces } = options;
-  if ((host ?? zone ?? version ?? withTag) === undefined) return "";
+  if (!hasFilter(options)) return "";
   const { api } = context;
   const find = async (namespaces: readonly string[]) => {
     const services = (await servicesIn(api, namespaces)).filter(({ name }) => name === (onlyService ?? name));
@@ -160,7 +180,8 @@ export async function warningOnRest(
       .filter(({ instance }) => isSelected(instance, options) && concerns(instance))
       .map((one) => ({ namespace: one.namespace, name: `${writeInstance(one)} (${one.instance.status})` }));
   };
-  const ofOthers = allNamespaces === true ? "" : await warningOnOthers(context, "matching instance", find);
+  const ofOthers =
+    options.allNamespaces === true ? "" : await warningOnOthers(context, "matching instance", find);
   const grants = onlyService === undefined ? (await ownRights(api))?.grants : undefined;
   const isLimited = grants !== undefined && grants.read?.includes("services") !== true;
   const ofToken = isLimited ? "warning: this covers only the services that your token may read." : "";

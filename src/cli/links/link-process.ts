@@ -130,7 +130,6 @@ export async function settle(
   options: SettleOptions,
 ): Promise<void> {
   const { keep, prefix: arePrefixes = false, delete: mayDelete = false, dryRun: isDryRun = false } = options;
-  if (names.includes("")) throw new CommandFailure(exitCodes.usage, "A key or prefix cannot be empty.");
   const credentials = await credentialsOf(options, (await existingLink(context.api, name)).url);
   await withLink(context, name, async (link, signal) => {
     const record = await recordWithKeys(link.registry, name, signal);

@@ -43,7 +43,6 @@ export function addTargetOptions(command: Command): Command {
 
 export function targetOf(command: Command): Target {
   const { config: path, data, id, alone, peerUrl, clientUrl } = command.opts<TargetOptions>();
-  if ([path, data, id].includes("")) throw misuse("--config, --data and --id must not be empty.");
   const urls = { ...(peerUrl && { peerUrl }), ...(clientUrl && { clientUrl }) };
   if (data !== undefined && command.getOptionValueSource("config") !== "cli") {
     if (id !== undefined)

@@ -131,10 +131,19 @@ export class Api {
     // An election or an overload ends soon. But what keeps the cluster from a change is for its operator to solve.
     isPatient = call.method === "GET" || call.idempotencyKey !== undefined,
   ): Promise<Answer<T>> {
+    // A URL would resolve such a name, and the request would be about something else.
+    if (/^[^?]*\/\.\.?(?:[/?]|$)/.test(call.path))
+      throw new CommandFailure(exitCodes.invalid, 'A name cannot be "." or "..".');
     /** The last failure of each member. */
     const failures = new Map<string | null, RegistryError>();
+    let sentAtMs = performance.now();
+    const untilMs = sentAtMs + this.#connection.timeoutMs;
     const goesOn = (failure: RegistryError): boolean => {
       failures.set(failure.server, failure);
+      const tookMs = performance.now() - sentAtMs;
+      sentAtMs += tookMs;
+      // The next member may need as long to refuse, and a timeout would make a known outcome unknown.
+      if (!isPatient && failure.status !== null && sentAtMs + tookMs > untilMs) return false;
       if (failures.size < this.#cluster.members.count) return true;
       const passing = [...failures.values()].filter(
         ({ code }) => this.waitsForStart || code !== "unavailable",

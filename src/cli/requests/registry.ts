@@ -123,7 +123,11 @@ export function instancesOf(
   api: Api,
   namespace: string,
   service: string,
-  filter: { readonly status: string; readonly tag?: readonly string[] | undefined } = { status: "any" },
+  filter: {
+    readonly status: string;
+    readonly tag?: readonly string[] | undefined;
+    readonly consistency?: "linearizable";
+  } = { status: "any" },
 ): Promise<Json<"discovered">> {
   return api.get<Json<"discovered">>(`${servicePath(namespace, service)}/instances${queryString(filter)}`);
 }

@@ -3,7 +3,7 @@
  * click is made from the request that the click sends.
  */
 
-import type { InstanceJson } from "../../api/types.ts";
+import type { InstanceJson, Json } from "../../api/types.ts";
 import { instancePath, servicePath } from "../../client/cluster/paths.ts";
 import type { AccessRight } from "../../base/lib/access-token.ts";
 import { isDrainable, registersAgain, remarkOn } from "../../api/diagnosis/service.ts";
@@ -39,9 +39,15 @@ export interface Action {
   readonly calls: (input: Input) => readonly ApiRequest[];
   /** The arguments of `rollcall`. */
   readonly command: (input: Input) => readonly string[];
+  /** Why the input must not be sent; null if it may. */
+  readonly fault?: (input: Input) => string | null;
   /** Asked when the page has seen the changes. A sentence for each thing that the action has not achieved. */
-  readonly shortfalls?: () => readonly string[];
+  readonly shortfalls?: (responses: readonly ApiResponse[]) => readonly string[];
+  /** Only for a drain: the instances that it leaves as they are. It waits for their consumers too. */
+  readonly awaits?: readonly InstanceJson[];
 }
+
+export type ApiResponse = Partial<Json<"drained"> & Json<"changedInstance"> & Json<"released">>;
 
 /**
  * The actions that make sense for this instance, the most common first. `leftMs`: the time left on its lease; null
@@ -85,6 +91,13 @@ function undrain(instance: InstanceJson): Action {
     right: "write",
     calls: () => [undrainCall(instance)],
     command: () => ["undrain", ...nameOf(instance)],
+    shortfalls: (responses) =>
+      responses
+        .flatMap((response) => response.instance ?? [])
+        .filter(
+          (now) => now.status === "draining" || (now.status !== "up" && now.override?.status !== undefined),
+        )
+        .map(stillInWords),
   };
 }
 
@@ -174,6 +187,14 @@ export function release(
       ...[name, ...(which === "named" ? ids : [])].map(writeName),
       ...(namespace === "default" ? [] : ["-n", namespace]),
     ],
+    shortfalls: (responses) => {
+      const released = new Set(responses.flatMap((response) => response.released ?? []));
+      return ids
+        .filter((id) => responses.length > 0 && !released.has(id))
+        .map(
+          (id) => `${writeInstance({ service: name, id })} was not released: it has been heard, or has left.`,
+        );
+    },
   };
 }
 
@@ -190,6 +211,9 @@ export function splitActions(
       "Each percentage is a target, which a version gets from the consumers that follow the split. The remainder of 100% goes to the versions that you leave empty. While a version has no instance that is up, its share goes to the others.",
     fields: ["shares"],
     right: "operate",
+    // The same request would end the split.
+    fault: ({ shares }) =>
+      Object.keys(givenShares(shares)).length === 0 ? "Give at least one version a percentage." : null,
     calls: ({ shares }) => [{ method: "PUT", path, body: { trafficSplit: givenShares(shares) } }],
     command: ({ shares }) => [
       "split",
@@ -243,6 +267,7 @@ function drainActions(
   const [toDrain, toUndrain] = [shown.filter(isDrainable), shown.filter(isDraining)];
   // An override decides, so a request would change only the hidden status below it.
   const isFree = ({ override }: InstanceJson): boolean => override?.status === undefined;
+  const isOpen = (one: InstanceJson): boolean => isDrainable(one) && !isDraining(one);
   const drainAll: Action = {
     title: "Drain",
     meaning: `Clients send no new requests to ${counted(toDrain.length, "instance")}, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop these instances.`,
@@ -250,18 +275,25 @@ function drainActions(
     right: "write",
     calls: ({ reason }) => toDrain.filter(isFree).map((one) => drainCall(one, reason)),
     command: ({ reason }) => ["drain", ...flags, ...reasonOf(reason)],
-    shortfalls: () => present().filter(isDrainable).map(stillInWords),
+    shortfalls: () => present().filter(isOpen).map(stillInWords),
+    awaits: shown.filter((one) => !isDrainable(one)),
   };
   const undrainAll: Action = {
     title: "Undrain",
     meaning: `The drain ends for ${counted(toUndrain.length, "instance")}. Clients find those whose checks pass.`,
     fields: [],
     right: "write",
-    calls: () => toUndrain.filter(isFree).map(undrainCall),
+    // Meanwhile a program may have declared another status, which the request would replace.
+    calls: () => {
+      const named = new Set(toUndrain.map(instancePath));
+      return present()
+        .filter((one) => named.has(instancePath(one)) && isDraining(one) && isFree(one))
+        .map(undrainCall);
+    },
     command: () => ["undrain", ...flags],
     shortfalls: () => present().filter(isDraining).map(stillInWords),
   };
-  return [...(toDrain.length > 0 ? [drainAll] : []), ...(toUndrain.length > 0 ? [undrainAll] : [])];
+  return [...(shown.some(isOpen) ? [drainAll] : []), ...(toUndrain.length > 0 ? [undrainAll] : [])];
 }
 
 function stillInWords(instance: InstanceJson): string {

@@ -3,8 +3,9 @@
 import { isUnfinished, pollingGaps, pollingProgress } from "../../api/diagnosis/polling.ts";
 import type { Json } from "../../api/types.ts";
 import { awaitPolls } from "../../client/provider/await-polls.ts";
+import { instancePath } from "../../client/cluster/paths.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
-import type { Action, ApiRequest, Input } from "./actions.ts";
+import type { Action, ApiRequest, ApiResponse, Input } from "./actions.ts";
 import { ApiError, ask } from "../api.ts";
 import type { Live } from "../live.ts";
 
@@ -27,7 +28,7 @@ const outcomes = {
   unknown: "The outcome is unknown: check before you repeat it.",
 } as const;
 
-type Reply = Partial<Json<"drained">> & { readonly call: ApiRequest };
+type Reply = ApiResponse & { readonly call: ApiRequest };
 
 /** `signal` ends the wait for consumers. `show` gets the progress of the requests and of that wait. */
 export async function runAction(
@@ -37,6 +38,8 @@ export async function runAction(
   signal: AbortSignal,
   show: (text: string) => void,
 ): Promise<Progress> {
+  const fault = action.fault?.(input) ?? null;
+  if (fault !== null) return { kind: "failed", text: `${outcomes.not_applied} ${fault}` };
   const calls = action.calls(input);
   let ended = 0;
   const sendAndCount = async (call: ApiRequest): Promise<Reply | ApiError> => {
@@ -57,7 +60,7 @@ export async function runAction(
   );
   if (errors.length > 0 && calls.length > 1)
     failures.unshift(`${errors.length} of ${calls.length} requests failed.`);
-  const shortfalls = (): readonly string[] => [...failures, ...(action.shortfalls?.() ?? [])];
+  const shortfalls = (): readonly string[] => [...failures, ...(action.shortfalls?.(replies) ?? [])];
   if (shortfalls().length > 0) return { kind: "failed", text: inShort(shortfalls()) };
 
   const late = new Set(
@@ -75,8 +78,17 @@ export async function runAction(
   // A consumer that has read the last drain of a service knows the earlier ones too.
   const inOrder = replies.toSorted((left, right) => (left.revision ?? 0) - (right.revision ?? 0));
   const lastDrains = new Map(inOrder.map((reply) => [reply.call.drains, reply]));
-  for (const { call, polling: first } of lastDrains.values()) {
-    const { path, drains: service } = call;
+  const awaited = [...lastDrains.values()].map(({ call, polling }) => ({
+    path: call.path,
+    service: call.drains,
+    first: polling,
+  }));
+  for (const instance of action.awaits ?? []) {
+    const path = `${instancePath(instance)}/drain`;
+    const first = await ask<Json<"polling">>(path).catch(() => undefined);
+    awaited.push({ path, service: instance.service, first });
+  }
+  for (const { path, service, first } of awaited) {
     if (service === undefined) continue;
     let polling = first;
     if (first !== undefined)
@@ -106,7 +118,7 @@ export async function runAction(
 async function sendCall(call: ApiRequest): Promise<Reply | ApiError> {
   const { method, path, body } = call;
   try {
-    return { ...(await ask<Partial<Json<"drained">>>(path, { method, body })), call };
+    return { ...(await ask<ApiResponse>(path, { method, body })), call };
   } catch (error) {
     if (error instanceof ApiError) return error;
     throw error;

@@ -40,6 +40,22 @@ test.each([[["web/a1"]], [["--host", "10.0.0.1", "--yes"]]])(
   },
 );
 
+test.each([
+  ["is draining already", "drain web/a1 --wait 1ms"],
+  ["an override has taken out", "override web/a1 --status down --reason disk"],
+])("drain --host also waits for the consumers of an instance that %s", async (_what, line) => {
+  const { url, poll } = await polled();
+  await rollcall(...line.split(" "), "-s", url);
+  await rollcall(..."register jobs j1 --host 10.0.0.1 --port 81 --ttl 10m".split(" "), "-s", url);
+  const drain = () => rollcall("drain", "--host", "10.0.0.1", "--yes", "--wait", "1ms", "-s", url);
+  expect(await drain()).toMatchObject({
+    status: 1,
+    noted: expect.stringContaining("has not read web again"),
+  });
+  await poll("apps");
+  expect(await drain()).toMatchObject({ status: 0, noted: expect.stringContaining("All consumers know.") });
+});
+
 test("it does not wait for a single curl, and does not say that all know", async () => {
   const { url } = await polled("curl/8.5.0");
   const { status, printed, noted } = await rollcall("drain", "web/a1", "-s", url);

@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { RollcallError } from "../../../src/base/lib/errors.ts";
+import { register } from "../../support/commands.ts";
 import { aToken } from "../../guarantees/world.ts";
 import { rollcall } from "../commands.ts";
 import { servedMember } from "../served-member.ts";
@@ -76,8 +78,7 @@ test.each([
   expect(drained.printed).toMatch(/^2 of 2 instances .* drained\.\n$/);
   expect(await statuses(url)).toBe("draining draining up");
   const again = await rollcall("drain", flag, value, "--yes", "-s", url);
-  expect(again).toMatchObject({ status: 3, printed: "" });
-  expect(again.noted).toContain("The matching instances are draining.");
+  expect(again).toMatchObject({ status: 0, printed: drained.printed });
   expect((await rollcall("undrain", "web", flag, value, "--yes", "-s", url)).status).toBe(0);
   expect(await statuses(url)).toBe("draining up up");
 });
@@ -105,9 +106,32 @@ test("what could not be changed is told, and the rest is changed", async () => {
   const url = await twoHosts();
   await rollcall("override", "web/a1", "--status", "up", "--reason", "its check is wrong", "-s", url);
   const { status, printed, noted } = await rollcall("drain", "--host", "10.0.0.1", "--yes", "-s", url);
-  expect({ status, printed }).toEqual({ status: 1, printed: "1 of 2 instances at host 10.0.0.1 drained.\n" });
+  expect({ status, printed }).toEqual({ status: 4, printed: "1 of 2 instances at host 10.0.0.1 drained.\n" });
   expect(noted).toContain("web/a1 stays up, because of an operator's override");
   expect(await statuses(url)).toBe("draining up up");
+});
+
+test("failures of several kinds exit with 1, unless the outcome of one is unknown", async () => {
+  const { url, member } = await servedMember();
+  for (const id of ["a1", "a2"]) member.commit(register(id));
+  const statusAfter = async (second: RollcallError): Promise<number> => {
+    member.refusals.push(new RollcallError("forbidden", "no"), second);
+    return (await rollcall("deregister", "web", "--all", "--yes", "-s", url)).status;
+  };
+  expect(await statusAfter(new RollcallError("conflict", "no"))).toBe(1);
+  expect(await statusAfter(new RollcallError("internal", "lost", { outcome: "unknown" }))).toBe(6);
+});
+
+test("undrain leaves an instance that is starting as it is, and trusts no member without a leader", async () => {
+  const { url, member } = await servedMember();
+  member.commit(register("a1", { status: "starting" }));
+  const undrain = ["undrain", "--host", "10.0.0.1", "-s", url, "--timeout", "200ms"];
+  expect(await rollcall(...undrain)).toMatchObject({
+    status: 0,
+    printed: expect.stringContaining("The matching instances are starting."),
+  });
+  member.leaderId = null;
+  expect((await rollcall(...undrain)).status).toBe(5);
 });
 
 test("a host that is not there is told, with those that are", async () => {

@@ -80,10 +80,11 @@ test("a machine's drain includes an instance that fails its check, and reports o
   const [drain, undrain] = machineActions({ namespace: "team-a", host: "10.0.0.7" }, () => instances);
   const idsOf = (action: typeof drain) =>
     action?.calls(input).map(({ path }) => /instances\/([^/]+)/.exec(path)?.[1]);
-  expect([idsOf(drain), idsOf(undrain)]).toEqual([["up", "failing"], ["draining"]]);
+  expect([idsOf(drain), idsOf(undrain)]).toEqual([["up", "failing", "draining"], ["draining"]]);
+  expect(drain?.awaits?.map(({ id }) => id)).toEqual(["declared-down"]);
   expect(undrain?.command(input)).toEqual(["undrain", "--host", "10.0.0.7", "-n", "team-a"]);
   instances = instances.slice(2);
-  expect(drain?.shortfalls?.()).toEqual([
+  expect(drain?.shortfalls?.([])).toEqual([
     "web/kept is still up: overridden by an operator: sale (status was starting).",
   ]);
 });

@@ -1,0 +1,106 @@
+// Single cases of the command in a script. The rules for all commands are in rules.test.ts.
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { RollcallError } from "../../src/base/lib/errors.ts";
+import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
+import { serve } from "../protocols/native/harness.ts";
+import { rollcall } from "./commands.ts";
+
+async function aMember() {
+  const served = await serve({ gateways: storeEndpoints });
+  return { ...served, run: (line: string) => rollcall("-s", served.url, ...line.split(" ")) };
+}
+
+function pipeIn(...parts: readonly string[]): void {
+  vi.spyOn(process, "stdin", "get").mockReturnValue(Readable.from(parts) as typeof process.stdin);
+}
+
+test.each([
+  ["keys put consul limit -", "keys get consul limit"],
+  ["configurations put shop.yaml -", "configurations get shop.yaml"],
+])("%s takes what is piped in, and otherwise stores the dash with a warning", async (put, get) => {
+  const { run } = await aMember();
+  pipeIn("limit: 30\n");
+  expect(await run(put)).toMatchObject({ status: 0, noted: "" });
+  expect((await run(get)).printed).toBe("limit: 30\n");
+  pipeIn();
+  expect(await run(put)).toMatchObject({ status: 0, noted: expect.stringContaining('the value is "-"') });
+  expect((await run(get)).printed).toBe("-");
+});
+
+test.each([
+  ["true --timeout 30 -nshop --token=secret --restart", "--timeout, -n, --token, --restart"],
+  ["true --zone z1 -- --timeout 30", "--zone"],
+  ["-- true --timeout 30", undefined],
+  ["--zone true --restart true 30", undefined],
+])("run %s names what it takes from its program: %s", async (line, taken) => {
+  // Without --port it ends before it starts the program.
+  const { noted } = await rollcall("run", "--service", "web", ...line.split(" "));
+  expect(noted).toContain("--port is missing");
+  expect(/run has taken (.*) for itself/.exec(noted)?.[1]).toBe(taken);
+});
+
+test("members add succeeds again only for the same member, while the leader reaches it", async () => {
+  const { run, member } = await aMember();
+  const add = (id: string, peerPort: number, clientPort: number) => {
+    member.refusals.push(new RollcallError("conflict", "refused"));
+    return run(
+      `members add ${id} --peer-url http://127.0.0.1:${peerPort} --client-url http://127.0.0.1:${clientPort}`,
+    );
+  };
+  expect(await add("n2", 7502, 7402)).toMatchObject({ status: 0, printed: "n2 is a voter already.\n" });
+  expect((await add("n2", 7509, 7402)).status).toBe(4);
+  expect((await add("n4", 7504, 7404)).status).toBe(4);
+});
+
+test.each([
+  [6_000, 5],
+  [1_000, 0],
+])("after a refusal that took %d ms of its 10 s, members add exits with %d", async (tookMs, status) => {
+  const [slow, other] = [await aMember(), await aMember()];
+  const now = performance.now.bind(performance);
+  slow.member.changeMembership = () => {
+    vi.spyOn(performance, "now").mockImplementation(() => now() + tookMs);
+    return Promise.reject(new RollcallError("unavailable", "n9 cannot be added"));
+  };
+  const urls = ["--peer-url", "http://127.0.0.1:1", "--client-url", "http://127.0.0.1:2"];
+  other.member.clusterId = slow.member.clusterId;
+  expect((await rollcall("members", "add", "n9", ...urls, "-s", `${slow.url},${other.url}`)).status).toBe(
+    status,
+  );
+});
+
+test("configurations restore does not take another content for the restored one", async () => {
+  const { run } = await aMember();
+  for (const line of ["put a one", "delete a", "put a two"]) await run(`configurations ${line}`);
+  expect((await run("configurations restore a")).status).toBe(4);
+});
+
+test("configurations delete --purge erases a configuration that is deleted already", async () => {
+  const { run } = await aMember();
+  for (const line of ["put a secret", "delete a"]) await run(`configurations ${line}`);
+  expect((await run("configurations delete a --purge")).printed).toContain("was erased");
+  expect((await run("configurations history a")).status).toBe(3);
+});
+
+test("a name of dots is refused, and one with dots is not", async () => {
+  const { run, register } = await aMember();
+  await register("..a");
+  expect((await run("deregister web ..")).status).toBe(8);
+  expect((await run("deregister web ..a")).status).toBe(0);
+  expect((await run("keys put etcd /.. 1")).status).toBe(0);
+});
+
+test("dev refuses in a sentence a folder that it cannot make, or that has somebody else's files", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-dev-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const [file, text] = [join(folder, "n1.json"), '{"id": "n1"}'];
+  writeFileSync(file, text);
+  expect((await rollcall("dev", "--members", "1", "--data", join(file, "below"))).status).toBe(1);
+  expect((await rollcall("dev", "--members", "1", "--data", folder)).status).toBe(4);
+  expect(readFileSync(file, "utf8")).toBe(text);
+});
