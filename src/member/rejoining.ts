@@ -4,6 +4,7 @@
  * of clients may still be connecting again.
  */
 
+import { clientsCheckName } from "../api/diagnosis/member.ts";
 import type { ReadinessCheck } from "../api/types.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { PeerView } from "../cluster/replica/ports.ts";
@@ -48,7 +49,7 @@ export class Rejoining {
   checks(): readonly ReadinessCheck[] {
     if (this.isOver || !this.#hasCaughtUp) return [];
     const [name, why] = this.#isConnected
-      ? ["clients", "waits until the clients of the cluster have connected again"]
+      ? [clientsCheckName, "waits until the clients of the cluster have connected again"]
       : [
           "peers",
           `is not yet connected in both directions with ${this.#awaited().join(", ")}; DNS may still have an old address`,

@@ -240,6 +240,9 @@ export function previousSecretCheck(id: string): ReadinessCheck {
   return { name: "peer_secret", ok: true, detail, code: "peer_secret_ends", member: id };
 }
 
+/** It fails while a member that has just started waits for a fleet to settle. */
+export const clientsCheckName = "clients";
+
 /** `reason`: sentences that name the file. */
 export function startFailsCheck(id: string, reason: string): ReadinessCheck {
   const detail = `the next start of ${id} will fail. ${reason.replace(/\.$/, "")}`;

@@ -4,6 +4,7 @@ import { Argument, type Command } from "commander";
 import { withNewer, type Weakness } from "../../api/diagnosis/tolerance.ts";
 import { obstacleToStop, weaknessesOf } from "../../api/diagnosis/weaknesses.ts";
 import { problemsOf, type View } from "../../api/diagnosis/cluster.ts";
+import { clientsCheckName } from "../../api/diagnosis/member.ts";
 import type { Cluster } from "../../api/types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { errorFromResponse } from "../../client/errors.ts";
@@ -85,6 +86,11 @@ async function findCanStop(connection: Connection, named: string | undefined): P
     const isFinal = member.voter && cluster.members.length < 3;
     return { isMet: false, isFinal, words: `Writes may stop without ${id}: ${obstacle}.` };
   }
+  const restarted = views.find(
+    ({ cluster: own }) => own?.member !== id && own?.checks?.some(({ name }) => name === clientsCheckName),
+  )?.cluster?.member;
+  if (restarted !== undefined)
+    return { isMet: false, words: `Clients are still connecting after the restart of ${restarted}.` };
   // It may be stopped for good, so this is no obstacle.
   const warnings = problemsOf(seen)
     .filter((one) => (one.code === "start_fails" || one.code === "file_lost") && one.member === id)

@@ -57,7 +57,7 @@ export async function* watch(
   let failures = 0;
   let timesBehind = 0;
   let staysUntil = Number.NEGATIVE_INFINITY;
-  for (let server = members.pick(); ; ) {
+  for (let server = members.pick(); ;) {
     query.signal?.throwIfAborted();
     let pauseMs = 0;
     try {
