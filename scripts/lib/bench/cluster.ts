@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { setDefaultCACertificates } from "node:tls";
-import { makeCertificates, makeTokens } from "../../../src/cli/access/certificates.ts";
+import { makeCertificates } from "../../../src/cli/access/certificates.ts";
 import { grpcPortOffset } from "../../../src/protocols/nacos/grpc/server.ts";
 import { freePortRun, freePorts } from "../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../test/support/member-process.ts";
@@ -100,7 +100,6 @@ function secure(folder: string, ids: readonly string[]): Record<string, string>[
     folder,
     ids.map((id) => ({ id, hosts: [] })),
   );
-  makeTokens(folder);
   setDefaultCACertificates([readFileSync(file("ca.crt"), "utf8")]);
   return ids.map((id) => ({
     "auth-tokens-file": file("tokens.json"),
