@@ -41,6 +41,7 @@ import { withoutLookalikes } from "./access/provider-keys.ts";
 import { resourceInWords, Rights, serviceResource, type Resource } from "./access/rights.ts";
 import type { RunningMember } from "./running-member.ts";
 import type { Slot } from "./overload/slot.ts";
+import type { Turns } from "./overload/turns.ts";
 import { timeouts } from "./limits.ts";
 import { originOf, type Identity, type CallerIdentity } from "./access/identity.ts";
 import { accessTokenOf, type Tokens } from "./access/tokens.ts";
@@ -65,6 +66,7 @@ export interface CallerHost {
     token?: string,
   ): AdmittedCaller | Promise<AdmittedCaller>;
   readonly admission: Admission;
+  readonly turns: Turns;
   readonly retries: Retries;
   /** Whether renewals may wait for each other. */
   readonly hasRounds: boolean;
@@ -363,6 +365,10 @@ export class AdmittedCaller implements Caller {
     const subscription = this.#host.running().subscriptions.open(this, options);
     this.#slot?.release();
     return subscription;
+  }
+
+  async nextTurn(): Promise<void> {
+    await this.#host.turns.enter(this.#policy.priority, performance.now());
   }
 
   async pauseAfter(thrown: unknown, sinceMs = performance.now()): Promise<void> {

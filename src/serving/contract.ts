@@ -176,6 +176,8 @@ export interface Caller extends Identity {
    * or if the request may not wait. `sinceMs`: when it was first refused, on the monotonic clock. Default: now.
    */
   pauseAfter(thrown: unknown, sinceMs?: number): Promise<void>;
+  /** For a further request on an open stream. Resolves when it may begin, as a new request of this priority would. */
+  nextTurn(): Promise<void>;
   /**
    * Resolves when the followers of keys at this member, other than quick sinks, have been given every change. Code that
    * awaits it continues before the next change is applied.

@@ -121,6 +121,7 @@ export class MemberCore implements ServingCore {
       tokens: this.#tokens,
       refusals: new RefusalLog(this.logger),
       admission: this.overload.admission,
+      turns: this.overload.turns,
       retries: new Retries(),
       hasRounds: options.hasRenewalRounds ?? true,
       running: () => this.#mustRun(),

@@ -10,7 +10,6 @@ import { consumedBy, readKeys } from "../common/keys/consumer-keys.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
-import { WatchTurns } from "../../serving/overload/turns.ts";
 import { whenThereIsRoom } from "../../serving/overload/waiting.ts";
 import { WatchedNames } from "../../serving/follow/watched-names.ts";
 import { firstWatchable, revisionToResume } from "./compaction.ts";
@@ -25,7 +24,7 @@ import {
   type WatchResponse,
 } from "./messages.ts";
 import { bytesOf, keyValueOf, rangeOf } from "./names.ts";
-import { mustSeeRange, policies } from "./rights.ts";
+import { mustSeeRange } from "./rights.ts";
 import { intMax, type Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 
 type WatchStream = Stream<WatchRequest, WatchResponse>;
@@ -44,7 +43,7 @@ export async function watch(call: GrpcCall, stream: WatchStream): Promise<void> 
   subscription.waitInDrains(watches);
   for await (const { create, cancel, progress } of requests) {
     if (create !== null) {
-      await caller.core.shared(WatchTurns).enter(policies.watch.priority, performance.now());
+      await caller.nextTurn();
       // The client may come from a member that is further than this one.
       await caller.read({ consistency: isFarAhead(caller, create) ? "linearizable" : "local" });
     }

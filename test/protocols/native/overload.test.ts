@@ -7,7 +7,7 @@ import { Admission, defaultAdmissionLimits } from "../../../src/serving/overload
 import { endpoints, nativeRoutes, pathsOf } from "../../../src/protocols/native/endpoints.ts";
 import { routing } from "../../../src/serving/listeners/http/routing.ts";
 import { priorities, type Priority } from "../../../src/serving/policy.ts";
-import { requestsPerTurn, Turns } from "../../../src/serving/overload/turns.ts";
+import { listWeight, requestsPerTurn, Turns } from "../../../src/serving/overload/turns.ts";
 import { nextLevel, Pressure, pressureMax } from "../../../src/serving/overload/pressure.ts";
 import { renewAfterMs } from "../../../src/protocols/native/schema/render.ts";
 import { seededRandom } from "../../support/random.ts";
@@ -162,10 +162,10 @@ test("of many requests at once, some wait for the next turn of the event loop, a
     if (turn === undefined) begun.push(name);
     else void turn.then(() => begun.push(name));
   };
-  for (let i = 0; i < requestsPerTurn; i += 1) enter("first", "list");
+  for (let i = 0; i < requestsPerTurn; i += 1) enter("first", "read");
   expect([begun.length, turns.waitMs]).toEqual([requestsPerTurn, 0]);
   begun.length = 0;
-  for (let i = 0; i < requestsPerTurn; i += 1) enter("later", "list");
+  for (let i = 0; i < requestsPerTurn; i += 1) enter("later", "read");
   enter("second", "registration");
   enter("renewal", "high");
   expect(begun).toEqual(["renewal"]);
@@ -174,6 +174,18 @@ test("of many requests at once, some wait for the next turn of the event loop, a
   expect(begun.splice(0)).toEqual(["renewal", ...Array<string>(requestsPerTurn).fill("later")]);
   await nextTurn();
   expect(begun).toEqual(["second"]);
+});
+
+test("fewer lists and watches than other requests begin in a turn", async () => {
+  const turns = new Turns();
+  const perTurn = Math.ceil(requestsPerTurn / listWeight);
+  let begun = 0;
+  for (let i = 0; i < requestsPerTurn; i += 1)
+    void Promise.resolve(turns.enter("list", 0)).then(() => (begun += 1));
+  await Promise.resolve();
+  expect(begun).toBe(perTurn);
+  await nextTurn();
+  expect(begun).toBe(2 * perTurn);
 });
 
 test("reads that wait for a revision have places of their own", async () => {
