@@ -194,7 +194,20 @@ test("an administrator ends the logins of a person, whose open page offers to si
   admin.once("dialog", (question) => void question.dismiss());
   await click(admin, "End all logins of ada@example.com");
   admin.on("dialog", (question) => void question.accept());
-  await click(admin, `End all logins of corp:${job}`);
+  const useToken = (token: string) => admin.evaluate(`sessionStorage.setItem("rollcall-token", "${token}")`);
+  const endJob = admin.getByRole("button", { name: `End all logins of corp:${job}` });
+  // The list stays as it is, and so gets out of date.
+  const list = (await cluster.request(cluster.member("n1"), "GET", "/v1/logins")).body;
+  await admin.route("**/v1/logins", (route) => route.fulfill({ json: list }));
+  await useToken(await page.evaluate<string>(`sessionStorage.getItem("rollcall-token")`));
+  await endJob.click();
+  await expectShown(admin.getByRole("status").getByText(/admin/));
+  await useToken(cluster.token!);
+  await endJob.click();
+  await expectShown(admin.getByRole("status").getByText(/have ended/));
+  await endJob.click();
+  await expectShown(admin.getByRole("status").getByText(/has no such login/));
+  await admin.unroute("**/v1/logins");
   await admin.getByRole("row", { name: job }).waitFor({ state: "detached" });
   expect(await logins()).toEqual(["corp:ada shop"]);
   await click(admin, "End all logins of ada@example.com");
