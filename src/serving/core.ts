@@ -15,7 +15,6 @@ import { clientGone, noOutput, type IncomingRequest, type ServedRequest } from "
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients/clients.ts";
 import { EndingCredentials } from "./clients/ending-credentials.ts";
-import { handOver } from "./clients/hand-over.ts";
 import type { Caller, Core, ServingCore } from "./contract.ts";
 import {
   defaultPresenceLimits,
@@ -379,7 +378,7 @@ export class MemberCore implements ServingCore {
 
   /** Ends the subscriptions at a pace that the other members can take. Close the ports first. */
   async handOver(withinMs: number): Promise<void> {
-    if (this.#running !== null) await handOver(this.#running.subscriptions, withinMs);
+    await this.#running?.handOver(withinMs);
   }
 
   /** Ends the subscriptions, and refuses every request but probes from now on. */

@@ -4,6 +4,7 @@ import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { every } from "../cluster/runtime/wake-ups.ts";
 import { CatchUp } from "./access/catch-up.ts";
 import { ConfigurationListeners } from "./clients/configuration-listeners.ts";
+import { handOver } from "./clients/hand-over.ts";
 import { Cursor } from "./follow/cursor.ts";
 import type { ServingCore } from "./contract.ts";
 import { whenSent } from "./follow/propagation.ts";
@@ -22,6 +23,7 @@ export class RunningMember {
   readonly sendingAway: SendingAway;
   readonly #tokens: Tokens;
   readonly #stops: readonly (() => void)[];
+  #arePortsClosed = false;
 
   constructor(core: ServingCore, member: RegistryMember, tokens: Tokens) {
     this.#tokens = tokens;
@@ -50,7 +52,8 @@ export class RunningMember {
       isReady: core.readiness().every(({ ok }) => ok),
       uptimeMs: performance.now() - startedAtMs,
       subscriptions: this.subscriptions.count,
-      hasBacklog: core.overload.acceptQueues.hasBacklog,
+      // A provider that knows no other member cannot renew through a closed port either.
+      hasBacklog: this.#arePortsClosed || core.overload.acceptQueues.hasBacklog,
     }));
     const spreading = new Spreading(core, this.subscriptions);
     const stopSpreading = every(spreadEveryMs, () => {
@@ -59,6 +62,11 @@ export class RunningMember {
       spreading.step(reports);
     });
     this.#stops = [stopEvents, stopSpreading, every(checkEveryMs, () => this.#check())];
+  }
+
+  handOver(withinMs: number): Promise<void> {
+    this.#arePortsClosed = true;
+    return handOver(this.member, this.subscriptions, withinMs);
   }
 
   stop(): void {

@@ -66,6 +66,7 @@ export class LocalMember implements RegistryMember {
   /** Members that do not answer questions about their watches. */
   unreachable: string[] = [];
   otherReports = (): readonly (readonly [string, ServingReport | null])[] => [];
+  hasServingPeer = (): boolean => true;
   #servingReport = (): ServingReport | null => null;
   starting = false;
   /** Stamps the next commands. */

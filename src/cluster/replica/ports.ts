@@ -177,7 +177,7 @@ export interface ServingReport {
   readonly uptimeMs: number;
   /** Open watches, long polls and connections of clients. */
   readonly subscriptions: number;
-  /** Whether new connections queue up, so that a client that must connect again is not heard. Older members do not say. */
+  /** Whether clients that must connect are not heard: they queue up, or the ports are closed. Older members do not say. */
   readonly hasBacklog?: boolean;
 }
 

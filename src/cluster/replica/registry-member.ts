@@ -151,6 +151,8 @@ export interface RegistryMember {
   setServingReport(report: () => ServingReport): void;
   /** The latest of every member. Null for one that is not heard, and for all during an upgrade to this feature. */
   servingReports(): ReadonlyMap<NodeId, ServingReport | null>;
+  /** Whether another member could take this one's clients: it is connected, and not known to be stopping. */
+  hasServingPeer(): boolean;
 
   /** `local` returns the clients that this member has seen. */
   setLocalClients(local: LocalClients): void;

@@ -501,6 +501,10 @@ export class Replica implements RegistryMember, PeerHandler {
     this.#health.localServing = report;
   }
 
+  hasServingPeer(): boolean {
+    return this.#health.hasServingPeer;
+  }
+
   latestReportOf(id: NodeId): MemberReport | null {
     return this.#health.latestReportOf(id);
   }

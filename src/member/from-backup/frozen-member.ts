@@ -54,6 +54,7 @@ export class FrozenMember implements RegistryMember {
   readonly setLocalFindings = ignore;
   readonly findingsOf = () => Promise.resolve(new Map());
   readonly servingReports = () => new Map([[this.id, null]]);
+  readonly hasServingPeer = () => false;
   readonly awaitWatches = () => Promise.resolve([]);
   readonly clients = () => Promise.resolve(new Map([[this.id, { clients: [], security: null }]]));
   readonly configurationListeners = () => Promise.resolve(new Map([[this.id, []]]));

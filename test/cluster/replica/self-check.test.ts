@@ -119,3 +119,13 @@ test("the leader holds the leases of a member that cannot forward renewals", () 
   cluster.time.runFor(15_000);
   expect(cluster.replica(leader).registry.instance(aKey("b"))).not.toBe(null);
 });
+
+test("a member has a peer for its clients until all others are down or stopping", () => {
+  const { cluster, leader, other, member } = aCluster();
+  cluster.crash(other);
+  cluster.time.runFor(2_000);
+  expect(member.hasServingPeer()).toBe(true);
+  cluster.replica(leader).beginStop(() => {});
+  cluster.time.runFor(2_000);
+  expect(member.hasServingPeer()).toBe(false);
+});

@@ -42,6 +42,25 @@ test.for([
     expect(ofSecond.length).toBeLessThanOrEqual(mostInSecond);
 });
 
+test("the rest leave at once when no other member can take them", async () => {
+  const { core, member } = localCore();
+  const endsMs = subscribe(core, 1_000);
+  setTimeout(() => (member.hasServingPeer = () => false), 950);
+  await Promise.all([core.handOver(5_000), vi.advanceTimersByTimeAsync(10_000)]);
+  expect([endsMs.length, endsMs.at(-1)]).toEqual([1_000, 1_000]);
+});
+
+test("a member that has closed its ports reports a backlog, so that the leader holds its providers", async () => {
+  const { core, member } = localCore();
+  const hasBacklog = () => member.servingReports().get(member.id)!.hasBacklog;
+  subscribe(core, 2 * atOnce);
+  core.setStopping();
+  expect(hasBacklog()).toBe(false);
+  const handedOver = core.handOver(5_000);
+  expect(hasBacklog()).toBe(true);
+  await advanceDuring(handedOver);
+});
+
 test("streams of renewals leave before watches", async () => {
   const { core } = localCore();
   const urgent = core.identify(aRequest(noOutput), policies.anyToken).subscribe({ isUrgent: true });

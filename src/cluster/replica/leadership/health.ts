@@ -138,6 +138,15 @@ export class Health {
     return new Map(this.#driver.core.membership.members.map(({ id }) => [id, reportOf(id)?.serving ?? null]));
   }
 
+  /** A peer without a report counts, because it may be too busy to send one. */
+  get hasServingPeer(): boolean {
+    const isStopping = (id: NodeId): boolean =>
+      this.#reports.get(id)?.report.weaknesses?.some(({ cause }) => cause === "stopping") === true;
+    return this.#driver.core.membership.members.some(
+      ({ id }) => id !== this.#options.self.id && this.#reaches(id) && !isStopping(id),
+    );
+  }
+
   /** The members at which renewals may get lost. */
   get troubledMembers(): readonly NodeId[] {
     const { self, settings } = this.#options;
