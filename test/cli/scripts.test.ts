@@ -5,13 +5,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { AccessToken } from "../../src/base/lib/access-token.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
 import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
+import { aToken } from "../guarantees/world.ts";
 import { serve } from "../protocols/native/harness.ts";
 import { rollcall } from "./commands.ts";
 
-async function aMember() {
-  const served = await serve({ gateways: storeEndpoints });
+async function aMember(tokens?: readonly AccessToken[]) {
+  const served = await serve({ gateways: storeEndpoints, ...(tokens && { tokens }) });
   return { ...served, run: (line: string) => rollcall("-s", served.url, ...line.split(" ")) };
 }
 
@@ -85,6 +87,28 @@ test("configurations delete --purge erases a configuration that is deleted alrea
   for (const line of ["put a secret", "delete a"]) await run(`configurations ${line}`);
   expect((await run("configurations delete a --purge")).printed).toContain("was erased");
   expect((await run("configurations history a")).status).toBe(3);
+});
+
+test("a token that may only write can purge, and is told that the name was not checked", async () => {
+  const tokens = [aToken("admin"), { ...aToken("writer"), rights: ["write" as const] }];
+  const { run } = await aMember(tokens);
+  await run("configurations put a secret --token admin");
+  expect(await run("configurations delete a --purge --token writer")).toMatchObject({
+    status: 0,
+    printed: "DEFAULT_GROUP/a was erased if it existed.\n",
+    noted: expect.stringContaining("was not checked"),
+  });
+  expect((await run("configurations history a --token admin")).status).toBe(3);
+  expect((await run("configurations delete a --purge --token wrong")).status).toBe(7);
+});
+
+test("configurations export only warns of a namespace that exists and has none", async () => {
+  const { run } = await aMember();
+  await run("register web a1 --host h1 --port 80 -n shop");
+  const warned = { status: 0, noted: expect.stringContaining("the ZIP is empty") };
+  for (const namespace of ["default", "shop"])
+    expect(await run(`configurations export - -n ${namespace}`)).toMatchObject(warned);
+  expect(await run("configurations export - -n shpo")).toMatchObject({ status: 3, printed: "" });
 });
 
 test("a name of dots is refused, and one with dots is not", async () => {

@@ -22,6 +22,7 @@ import { bytesOfFile, fileOption, givenValue, printValue, saveFile } from "../st
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { note } from "../output/output.ts";
+import { namespaceNames } from "../requests/registry.ts";
 
 interface Options {
   readonly group: string;
@@ -124,14 +125,19 @@ export function define(configurations: Command): void {
     .action(async (dataId: string, { group, purge }: Options, command: Command) => {
       const context = contextOf(command);
       // The API accepts the deletion of what does not exist, which would hide a typing error.
-      const { deleted } = await latestOrDeleted(context, { group, dataId });
+      const found = await latestOrDeleted(context, { group, dataId }).catch((error: unknown) => {
+        // A token that only writes may purge too.
+        if (purge !== true || !hasStatus(error, exitCodes.unauthorized)) throw error;
+        return null;
+      });
       const written = await context.api.writeOnce(
         "DELETE",
         pathOf(context, { group, dataId }, { purge: purge && "true" }),
       );
-      const done =
-        purge === true ? "was erased" : deleted === undefined ? "was deleted" : "is deleted already";
-      context.printDone(`${group}/${dataId} ${done}.`, written, [dataId]);
+      if (found === null) note("warning: the name was not checked, because your token may not read it.");
+      const erased = found === null ? "was erased if it existed" : "was erased";
+      const deleted = found?.deleted === undefined ? "was deleted" : "is deleted already";
+      context.printDone(`${group}/${dataId} ${purge === true ? erased : deleted}.`, written, [dataId]);
     });
 
   onOne("restore", "publishes a deleted configuration again").action(
@@ -142,7 +148,7 @@ export function define(configurations: Command): void {
         const written = await context.api.writeOnce("POST", path);
         context.printDone(`${group}/${dataId} was restored.`, written, [dataId]);
       } catch (error) {
-        if (!(error instanceof CommandFailure) || error.exitCode !== exitCodes.conflict) throw error;
+        if (!hasStatus(error, exitCodes.conflict)) throw error;
         // A restore repeats the last version. Any other content was published in its place.
         const { content, earlier } = await latest(context, { group, dataId });
         if (earlier[0]?.content !== content) throw error;
@@ -188,16 +194,16 @@ function latest(context: Context, name: ConfigurationName): Promise<Configuratio
 /** A deleted configuration keeps its history. */
 function latestOrDeleted(context: Context, name: ConfigurationName): Promise<Configuration> {
   return latest(context, name).catch((error: unknown) => {
-    if (!isNotFound(error)) throw error;
+    if (!hasStatus(error, exitCodes.notFound)) throw error;
     const path = pathOf(context, name, { consistency: "linearizable", deleted: "true" });
     return context.api.get<Configuration>(path).catch((second: unknown) => {
-      throw isNotFound(second) ? error : second;
+      throw hasStatus(second, exitCodes.notFound) ? error : second;
     });
   });
 }
 
-function isNotFound(error: unknown): boolean {
-  return error instanceof CommandFailure && error.exitCode === exitCodes.notFound;
+function hasStatus(error: unknown, status: number): boolean {
+  return error instanceof CommandFailure && error.exitCode === status;
 }
 
 function deletedInWords({ group, dataId }: ConfigurationName): string {
@@ -265,7 +271,7 @@ async function publish(
   if (!isUtf8(bytes)) throw new CommandFailure(exitCodes.invalid, "A configuration must be text in UTF-8.");
   const path = pathOf(context, { group, dataId });
   const present = await context.api.get<Configuration>(path).catch((error: unknown) => {
-    if (isNotFound(error)) return null;
+    if (hasStatus(error, exitCodes.notFound)) return null;
     throw error;
   });
   const body = { content: bytes.toString(), type: type ?? present?.type ?? typeOfName(dataId), ifMd5 };
@@ -277,13 +283,24 @@ async function publish(
   context.printDone(sentence, { ...written, listeners: list.total }, [dataId]);
 }
 
+async function isKnownNamespace({ api, namespace }: Context): Promise<boolean> {
+  if (namespace === "default") return true;
+  const names = await namespaceNames(api, namespace).catch((error: unknown): readonly string[] => {
+    if (hasStatus(error, exitCodes.unauthorized)) return [];
+    throw error;
+  });
+  return names.includes(namespace);
+}
+
 async function exportAll(context: Context, file: string): Promise<void> {
   const query = queryOf(context, { limit: 1, consistency: "linearizable" });
-  if ((await context.api.get<ConfigurationList>(`/v1/configurations${query}`)).configurations.length === 0)
-    throw new CommandFailure(
-      exitCodes.notFound,
-      `The namespace ${context.namespace} has no configuration. Nothing was exported.`,
-    );
+  if ((await context.api.get<ConfigurationList>(`/v1/configurations${query}`)).configurations.length === 0) {
+    const none = `namespace ${context.namespace} has no configuration`;
+    // A job that saves every namespace must not fail at one that has only services.
+    if (!(await isKnownNamespace(context)))
+      throw new CommandFailure(exitCodes.notFound, `The ${none}. Nothing was exported.`);
+    note(`warning: the ${none}, so the ZIP is empty.`);
+  }
   const { parts } = await context.api.download(
     `/v1/configurations/export${queryOf(context, { consistency: "linearizable" })}`,
   );
