@@ -10,8 +10,8 @@ const responseMs = 5_000;
 export interface CompletedSurvey extends Survey {
   /** The members that have responded only through another one. */
   readonly relayed: readonly string[];
-  /** Those that could not be asked that way either, because a member runs an earlier release. */
-  readonly tooOld: readonly string[];
+  /** Those that could not be asked that way either: one of the two runs an earlier release, or they have never connected. */
+  readonly notAsked: readonly string[];
 }
 
 export async function askThroughMember(
@@ -21,16 +21,18 @@ export async function askThroughMember(
 ): Promise<CompletedSurvey> {
   const { cluster, views } = seen;
   const unreached = cluster === null ? [] : unreachedMembers(views, cluster);
-  if (cluster === null || unreached.length === 0) return { ...seen, relayed: [], tooOld: [] };
+  if (cluster === null || unreached.length === 0) return { ...seen, relayed: [], notAsked: [] };
   const ask = { ...headers, "rollcall-ask": unreached.map(({ id }) => id).join(",") };
   const through = views.find((view) => view.cluster === cluster)!.url;
   const response = await viewFrom(connection, through, Math.min(responseMs, connection.timeoutMs), ask);
   const more: View[] = [];
-  const tooOld: string[] = [];
+  const notAsked: string[] = [];
   for (const { id, clientUrl: url } of unreached) {
     const findings =
       response.cluster && response.cluster.asked?.find(({ member }) => member === id)?.findings;
-    if (findings === undefined) tooOld.push(id);
+    // A load balancer may have passed this request to the very member that it asks about.
+    if (response.cluster?.member === id) more.push({ ...response, url });
+    else if (findings === undefined) notAsked.push(id);
     else if (findings === null) more.push({ url, cluster: null, why: "does not answer", kind: "silent" });
     else {
       const own = { ...cluster, member: id, requests: undefined, setup: undefined, ...findings };
@@ -38,5 +40,5 @@ export async function askThroughMember(
     }
   }
   const relayed = more.flatMap((view) => view.cluster?.member ?? []);
-  return { cluster, views: [...views, ...more], relayed, tooOld };
+  return { cluster, views: [...views, ...more], relayed, notAsked };
 }

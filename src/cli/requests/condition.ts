@@ -95,9 +95,9 @@ async function findCanStop(connection: Connection, named: string | undefined): P
   const warnings = problemsOf(seen)
     .filter((one) => (one.code === "start_fails" || one.code === "file_lost") && one.member === id)
     .map(({ problem }) => problem);
-  if (seen.tooOld.length > 0)
+  if (seen.notAsked.length > 0)
     warnings.push(
-      `Not asked: ${seen.tooOld.join(", ")}. Their addresses do not work from here, and earlier releases cannot be asked through another member. A new fault there may not show yet.`,
+      `Not asked: ${seen.notAsked.join(", ")}. Their addresses do not work from here, and no other member could ask them. Members of 1.3.0 or earlier can neither ask nor be asked. A new fault there may not show yet.`,
     );
   return {
     isMet: true,

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { clientsCheckName } from "../../../src/api/diagnosis/member.ts";
 import type { ReadinessCheck } from "../../../src/api/types.ts";
 import { rollcall } from "../commands.ts";
-import { fakeApi } from "../fake-api.ts";
+import { fakeApi, nobody } from "../fake-api.ts";
 
 /** Three sound members. Returns the address of their leader. */
 async function aCluster(checksOfN2: readonly ReadinessCheck[]): Promise<string> {
@@ -29,4 +29,44 @@ test("can-stop refuses for the other members while a restarted one waits for the
   expect(refused.noted).toContain("Clients are still connecting after the restart of n2.");
   expect((await rollcall("check", "can-stop", "n2", "-s", waiting)).status).toBe(0);
   expect((await rollcall("check", "can-stop", "n3", "-s", await aCluster([]))).status).toBe(0);
+});
+
+/** Only one address works from here. `second`: how the response to the second request differs from n1's first. */
+async function canStopThroughOneAddress(second: object) {
+  const closed = await nobody();
+  const members = ["n1", "n2", "n3"].map((id) => ({ id, voter: true, reachable: true, clientUrl: closed }));
+  const picture = { clusterId: "c1", member: "n1", leader: "n1", term: 1, quorum: 2, members };
+  const { url } = await fakeApi((_question, times) => ({
+    body: { ...picture, weaknesses: [], checks: [], ...(times > 0 && second) },
+  }));
+  return rollcall("check", "can-stop", "n1", "-s", url, "-o", "json");
+}
+
+const sound = (member: string) => ({ member, findings: { checks: [], weaknesses: [] } });
+
+test.each([
+  ["the member that it reaches", {}, "n2, n3"],
+  ["another member", { asked: [sound("n2")] }, "n3"],
+])(
+  "can-stop warns of those that it could not ask if %s runs an earlier release",
+  async (_who, second, ids) => {
+    const { status, printed } = await canStopThroughOneAddress(second);
+    expect([status, JSON.parse(printed)]).toMatchObject([
+      0,
+      { warnings: [expect.stringContaining(`Not asked: ${ids}.`)] },
+    ]);
+  },
+);
+
+test("can-stop refuses if a member does not respond through another one", async () => {
+  const asked = [sound("n2"), { member: "n3", findings: null }];
+  expect((await canStopThroughOneAddress({ asked })).status).toBe(1);
+});
+
+test("behind a load balancer, can-stop counts the member that takes its second request", async () => {
+  const fromN2 = { member: "n2", asked: [sound("n3")] };
+  const agreed = await canStopThroughOneAddress(fromN2);
+  expect(agreed).toMatchObject({ status: 0, printed: expect.not.stringContaining("Not asked") });
+  const weaknesses = [{ member: "n2", peer: null, cause: "disk", detail: "the disk of n2 has failed" }];
+  expect((await canStopThroughOneAddress({ ...fromN2, weaknesses })).status).toBe(1);
 });
