@@ -108,13 +108,22 @@ const second: Step = {
   syncedSnapshot: null,
 };
 
+const probe: Step = {
+  name: "try the disk",
+  run: (_, { log }, done) => log.probe(mustSucceed(done)),
+  after: (before) => before,
+  syncedSnapshot: null,
+};
+
 /** The steps of one row are started together. */
 const history: readonly (readonly Step[])[] = [
+  [probe],
   [persist({ hardState: { term: 2, vote: "n2" }, entries: entriesFrom(2, 3, 2) })],
   [persist({ entries: entriesFrom(5, 2, 2) }), persist({ entries: entriesFrom(7, 3, 2) })],
   [writeSnapshot(4, 2, false), persist({ hardState: { term: 3, vote: null } })],
   [persist({ truncateAfter: 7, entries: entriesFrom(8, 4, 3) })],
   [second],
+  [probe],
   [writeSnapshot(6, 2, true)],
   [persist({ entries: entriesFrom(12, 6, 3) }), compact(6, 2), persist({ entries: entriesFrom(18, 6, 3) })],
   [
@@ -122,7 +131,7 @@ const history: readonly (readonly Step[])[] = [
     persist({ truncateAfter: 20, entries: entriesFrom(21, 1, 4) }),
   ],
   [writeSnapshot(15, 3, true)],
-  [compact(15, 3)],
+  [compact(15, 3), probe],
   [install(19, 3, true)],
   [persist({ hardState: { term: 6, vote: null } }), persist({ entries: entriesFrom(22, 2, 6) })],
   [install(40, 6, false)],
@@ -191,6 +200,18 @@ test.each([
     }
   } while (machine.stepOnce());
   expect(results).toEqual(["full"]);
+});
+
+test("a probe syncs a write, passes on a full disk, and fails on a broken one", () => {
+  const { machine, storage } = Machine.withMember();
+  const { log } = must(storage.stores, "a member");
+  const tryDisk = () => machine.wait<StorageFailure | null>((done) => log.probe(done));
+  const { operations } = machine;
+  expect([tryDisk(), machine.operations - operations]).toEqual([null, 2]);
+  machine.diskQueue.isFull = true;
+  expect(tryDisk()).toBe(null);
+  Object.assign(machine.diskQueue, { isFull: false, failsNext: true });
+  expect(tryDisk()).toMatchObject({ kind: "failed" });
 });
 
 test("the test itself finds lost writes on a disk that ignores syncs", () => {
