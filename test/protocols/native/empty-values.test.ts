@@ -8,6 +8,8 @@ import { serve } from "./harness.ts";
 const onlyLists = "Every name matches it, and the request only lists.";
 const isValue = "It is the value that is stored.";
 const doesNothing = "The request then does nothing.";
+const isReleasedDefault =
+  "Releases have published it as the default, so generated clients send it for no condition.";
 
 /** By endpoint and field: why it takes an empty text or list. */
 const mayBeEmpty = {
@@ -25,6 +27,8 @@ const mayBeEmpty = {
   "putKey valueBase64": isValue,
   "putConfiguration encryptedDataKey": isValue,
   "putConfiguration description": isValue,
+  "putConfiguration ifMd5": isReleasedDefault,
+  "deleteConfiguration ifMd5": isReleasedDefault,
   "renewInstances renewals": doesNothing,
   "applyBatch operations": doesNothing,
   "logIn jwt": "The login is refused like any other without a valid JWT.",
@@ -41,15 +45,6 @@ test("no parameter or field takes an empty value, except those with a reason", (
     return names.map((name) => `${endpoint.id} ${name}`);
   });
   expect(taking.toSorted()).toEqual(Object.keys(mayBeEmpty).toSorted());
-});
-
-test("an empty ifMd5 neither overwrites nor deletes a configuration", async () => {
-  const { ask } = await serve({ gateways: storeEndpoints });
-  const path = "/v1/configurations/APP/a.yaml";
-  expect((await ask("PUT", path, { body: { content: "one" } })).status).toBe(200);
-  expect((await ask("PUT", path, { body: { content: "two", ifMd5: "" } })).status).toBe(400);
-  expect((await ask("DELETE", `${path}?ifMd5=`)).status).toBe(400);
-  expect((await ask("GET", path)).json.content).toBe("one");
 });
 
 test("a URL with raw UTF-8 is refused with the advice to encode it", async () => {

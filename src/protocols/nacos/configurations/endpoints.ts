@@ -29,7 +29,9 @@ const path = "/v1/configurations/{group}/{dataId}";
 const params = { group: serviceName, dataId: serviceName };
 const query = { namespace: namespaceParameter };
 const search = text(512, 0).default("").describe("Words that the group or the data id must contain.");
-const md5 = text(32).optional().describe("Only if the present content has this MD5.");
+const md5 = text(32, 0)
+  .default("")
+  .describe("Only if the present content has this MD5. An empty value sets no condition.");
 
 /** The largest configuration has 1.5 MiB, and JSON escapes make it longer. */
 const bodyBytesMax = 4 * 1024 * 1024;
@@ -52,9 +54,9 @@ function matching(wanted: string): (listed: configurations.Listed) => boolean {
   };
 }
 
-/** Unlike Nacos' `casMd5`, it fails for a configuration that does not exist. */
-function hasMd5(wanted: string | undefined): configurations.Condition {
-  return (present) => wanted === undefined || present?.md5 === wanted;
+/** Unlike Nacos' `casMd5`, it fails for a configuration that does not exist. "" sets no condition. */
+function hasMd5(wanted: string): configurations.Condition {
+  return (present) => wanted === "" || present?.md5 === wanted;
 }
 
 function written(
