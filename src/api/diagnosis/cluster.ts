@@ -490,7 +490,7 @@ function viewOf(member: ClusterMember, views: readonly View[], { clusterId }: Cl
   const own = views.find(({ cluster }) => cluster?.member === member.id && cluster.clusterId === clusterId);
   if (own !== undefined) return own;
   const there = views.find(({ url }) => url === member.clientUrl);
-  if (there?.cluster?.clusterId !== clusterId) return there;
+  if (!there?.cluster || there.cluster.clusterId !== clusterId) return there;
   // In a container, or behind a load balancer, the address of one member can lead to another.
   return { url: there.url, cluster: null, why: `${there.cluster.member} answers there`, kind: "unreached" };
 }
