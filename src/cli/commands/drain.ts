@@ -72,11 +72,19 @@ export function define(command: Command): void {
           settle: async (others) => {
             // Only the response to a drain says that the subscribers know.
             const propagated = drains.size > 0;
-            for (const { item, result } of await changeEach(others, (one) =>
+            const outcomes = await changeEach(others, (one) =>
               context.api.get<Json<"polling">>(`${instancePath(one)}/drain`),
-            ))
+            );
+            for (const { item, result } of outcomes)
               drains.set(item, { revision: item.instance.revision, propagated, polling: result });
-            return { missing: await missing(), isKnownToAll: [...drains.values()].every(isKnownToAll) };
+            return {
+              // An instance may have left meanwhile.
+              failures: outcomes
+                .flatMap(({ failure }) => failure ?? [])
+                .filter(({ exitCode }) => exitCode !== exitCodes.notFound),
+              missing: await missing(),
+              isKnownToAll: [...drains.values()].every(isKnownToAll),
+            };
           },
         });
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };

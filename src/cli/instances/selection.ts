@@ -56,6 +56,8 @@ export interface Change<Result extends object> {
 }
 
 interface Settled {
+  /** Why the command could not find out. */
+  readonly failures: readonly CommandFailure[];
   /** What is still missing, in sentences. Such a command has not worked. */
   readonly missing: readonly string[];
   readonly isKnownToAll: boolean;
@@ -159,6 +161,7 @@ export async function changeSelected<Result extends object>(
   const hasWarned = await warnOfRest();
   mustHaveWorked([
     ...outcomes.flatMap(({ failure }) => failure ?? []),
+    ...(settled?.failures ?? []),
     ...(settled?.missing ?? []).map((text) => new CommandFailure(exitCodes.failed, text)),
   ]);
   if (settled?.isKnownToAll === true)

@@ -115,7 +115,8 @@ test("the file keeps its mode and its links, and what is wrong leaves it as it w
     [4, /There is a token a already/, "add", "a", "--rights", "read"],
     [2, /must be a list such as read,write/, "add", "c", "--rights", "everything"],
     [3, /There is no token deploi. There are: a, b/, "rotate", "deploi"],
-    [1, /name must be 1 to 128/, "add", "", "--rights", "read"],
+    [2, /<name> is empty/, "add", "", "--rights", "read"],
+    [1, /name must be 1 to 128/, "add", "c".repeat(129), "--rights", "read"],
   ] as const;
   for (const [status, words, ...command] of refused) {
     const ended = await rollcall("tokens", ...command, "--file", file);

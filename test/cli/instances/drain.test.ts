@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { defaultConfig } from "../../../src/base/config/options.ts";
+import { RollcallError } from "../../../src/base/lib/errors.ts";
 import { gatewayRoutes } from "../../../src/member/gateways.ts";
 import { rollcall } from "../commands.ts";
 import { servedMember } from "../served-member.ts";
@@ -61,4 +62,12 @@ test("it does not wait for a single curl, and does not say that all know", async
   const { status, printed, noted } = await rollcall("drain", "web/a1", "-s", url);
   expect([status, printed]).toEqual([0, "web/a1 is draining (revision 2).\n"]);
   expect(noted).toContain("1 consumer has not read web again, and does not seem to poll: eureka at");
+});
+
+test("drain --host fails if it cannot look at the consumers of an instance that is out already", async () => {
+  const { url, member } = await polled();
+  await rollcall(..."override web/a1 --status down --reason disk".split(" "), "-s", url);
+  member.clients = () => Promise.reject(new RollcallError("forbidden", "No look at the clients."));
+  const ended = await rollcall("drain", "--host", "10.0.0.1", "--yes", "-s", url);
+  expect(ended).toMatchObject({ status: 7, noted: expect.stringContaining("No look at the clients.") });
 });
