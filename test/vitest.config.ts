@@ -54,9 +54,9 @@ const sharedFiles = unitFiles.filter((file) => !isolatedFiles.includes(file));
 /** The command line must not find the developer's own logins. */
 const withoutSavedLogins = { XDG_CONFIG_HOME: "/nonexistent" };
 
-const globalSetup = "test/support/before-clusters.ts";
+const globalSetup = "test/support/clusters/before-clusters.ts";
 
-/** Ports are claimed across processes (support/free-ports.ts), and each test has its own folders. */
+/** Ports are claimed across processes (support/machine/free-ports.ts), and each test has its own folders. */
 const twoAtATime = { maxWorkers: 2, globalSetup };
 
 export default defineConfig({

@@ -16,8 +16,8 @@ import { isStoppedAgent } from "../../src/state/registry/agents.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
-import { pollWithin, restoreClock, stopClock } from "../support/fake-clock.ts";
-import { HandClock } from "../support/hand-clock.ts";
+import { pollWithin, restoreClock, stopClock } from "../support/time/fake-clock.ts";
+import { HandClock } from "../support/time/hand-clock.ts";
 import { checkAsyncProperty } from "../support/property.ts";
 import { folderWith, writeFiles } from "./folder.ts";
 

@@ -9,7 +9,7 @@ import { silentLogger } from "../../src/base/observability/logger.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { dnsRoute } from "../../src/protocols/dns/over-http.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
-import { restoreClock, stopClock } from "../support/fake-clock.ts";
+import { restoreClock, stopClock } from "../support/time/fake-clock.ts";
 
 const edns = { additionals: [{ type: "OPT", name: ".", udpPayloadSize: 4_096 }] } as Packet;
 const queryFor = (name: string, more: Packet = {}) =>

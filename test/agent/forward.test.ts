@@ -9,7 +9,7 @@ import { Callers } from "../../src/agent/forward/callers.ts";
 import { Failover } from "../../src/agent/forward/failover.ts";
 import { HttpFront } from "../../src/agent/forward/http.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
-import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../support/fake-clock.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../support/time/fake-clock.ts";
 
 beforeEach(stopClock);
 afterEach(restoreClock);

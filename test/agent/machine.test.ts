@@ -11,7 +11,7 @@ import { grantsOf, type Grant } from "../../src/base/lib/access-token.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { Rights } from "../../src/serving/access/rights.ts";
 import { nodesPlace } from "../../src/state/registry/model.ts";
-import { HandClock } from "../support/hand-clock.ts";
+import { HandClock } from "../support/time/hand-clock.ts";
 import { folderWith, writeFiles, type Files } from "./folder.ts";
 
 const team = (servicePrefix: string): readonly Grant[] =>

@@ -6,9 +6,9 @@ import { readCheck } from "../../src/agent/files/definitions.ts";
 import { parseJsonTree } from "../../src/agent/files/json.ts";
 import { realRunner } from "../../src/agent/local/runner.ts";
 import { runScript } from "../../src/agent/local/script.ts";
-import { CheckTargets } from "../support/check-targets.ts";
-import { HandClock } from "../support/hand-clock.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { CheckTargets } from "../support/targets/check-targets.ts";
+import { HandClock } from "../support/time/hand-clock.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 import { folderWith } from "./folder.ts";
 
 function define(check: object) {

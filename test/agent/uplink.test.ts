@@ -12,8 +12,8 @@ import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
-import { advanceDuring, pollWithin, restoreClock, stopClock } from "../support/fake-clock.ts";
-import { aResult, aService, SimulatedAgent, type Simulated } from "../support/simulated-agent.ts";
+import { advanceDuring, pollWithin, restoreClock, stopClock } from "../support/time/fake-clock.ts";
+import { aResult, aService, SimulatedAgent, type Simulated } from "../support/clients/simulated-agent.ts";
 
 const nodes = "rollcall.consul/services:nodes";
 const [shopWeb, payWeb] = [aService("shop-web", "shop"), aService("pay-web", "pay")];

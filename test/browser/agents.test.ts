@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { aService, SimulatedAgent } from "../support/simulated-agent.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { aService, SimulatedAgent } from "../support/clients/simulated-agent.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 
 useBrowser();

@@ -1,8 +1,8 @@
 import type { Page } from "playwright-core";
 import { expect, test, type TestContext } from "vitest";
-import { CheckTargets } from "../support/check-targets.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { CheckTargets } from "../support/targets/check-targets.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 
 useBrowser();

@@ -1,5 +1,5 @@
 import { test } from "vitest";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 import { checkLayout } from "./layout.ts";
 

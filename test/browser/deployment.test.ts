@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Json } from "../../src/api/types.ts";
-import { CheckTargets } from "../support/check-targets.ts";
-import { TestCluster } from "../support/cluster.ts";
+import { CheckTargets } from "../support/targets/check-targets.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 import { checkLayout } from "./layout.ts";
 

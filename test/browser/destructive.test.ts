@@ -9,7 +9,7 @@ import type { Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test, type TestContext } from "vitest";
 import { accessRights } from "../../src/base/lib/access-token.ts";
 import { rollcall } from "../cli/commands.ts";
-import { TestCluster } from "../support/cluster.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectShown, openPage, useBrowser } from "./browser.ts";
 
 useBrowser();

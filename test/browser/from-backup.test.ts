@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { test } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { servedBackup } from "../support/served-backup.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { servedBackup } from "../support/clusters/served-backup.ts";
 import { expectShown, openPage, useBrowser } from "./browser.ts";
 
 useBrowser();

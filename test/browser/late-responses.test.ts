@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectShown, openPage, useBrowser } from "./browser.ts";
 
 useBrowser();

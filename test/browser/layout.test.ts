@@ -8,7 +8,7 @@ import { writeRoute, type Route } from "../../src/console/route.ts";
 import { linkContext, startLink } from "../links/in-process.ts";
 import { startRollcall } from "../links/move.ts";
 import { protocols } from "../links/protocols.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
 import { expectShown, openPage, useBrowser } from "./browser.ts";
 import { checkLayout, layoutFaults, screens } from "./layout.ts";
 import { fillWithRealData, longConfiguration, longKey, longMachine, longService, yaml } from "./real-data.ts";

@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
 import { md5Of } from "../../src/protocols/nacos/configurations/stored-configuration.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { freePortRun } from "../support/free-ports.ts";
-import { NacosClient } from "../support/nacos-client.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import { NacosClient } from "../support/clients/nacos-client.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 
 useBrowser();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { helpAddress } from "../../src/api/diagnosis/verdict.ts";
-import { TestCluster } from "../support/cluster.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 
 useBrowser();

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 import { layoutFaults } from "./layout.ts";
 

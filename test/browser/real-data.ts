@@ -3,8 +3,8 @@
 import { expect } from "vitest";
 import { keyPath } from "../../src/api/key-stores.ts";
 import { inParallel } from "../../src/client/lib/in-parallel.ts";
-import { CheckTargets } from "../support/check-targets.ts";
-import type { TestCluster } from "../support/cluster.ts";
+import { CheckTargets } from "../support/targets/check-targets.ts";
+import type { TestCluster } from "../support/clusters/cluster.ts";
 
 const teams =
   "ads auth billing cart catalog checkout customer fraud inventory loyalty notification order payment pricing recommendation search shipping subscription tax warehouse".split(

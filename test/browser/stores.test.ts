@@ -3,7 +3,7 @@
 import type { Page } from "playwright-core";
 import { expect, test, type TestContext } from "vitest";
 import { keyPath } from "../../src/api/key-stores.ts";
-import { TestCluster } from "../support/cluster.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 
 useBrowser();

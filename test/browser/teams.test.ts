@@ -7,8 +7,8 @@ import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
 import { accessRights } from "../../src/base/lib/access-token.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 import { layoutFaults } from "./layout.ts";
 

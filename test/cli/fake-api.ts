@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
-import { freePorts } from "../support/free-ports.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
 
 export interface FakeAnswer {
   readonly status?: number;

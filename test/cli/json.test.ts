@@ -13,7 +13,7 @@ import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts
 import { rollcall } from "./commands.ts";
 import { backupOfNothing, servedMember } from "./served-member.ts";
 import { withIssuer } from "../serving/logins/harness.ts";
-import { restoring } from "../support/records.ts";
+import { restoring } from "../support/values/records.ts";
 
 const problem = z.strictObject({
   problem: z.string(),

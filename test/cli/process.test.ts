@@ -9,9 +9,9 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { earlyOptimization } from "../../src/cli/startup/member-process.ts";
 import { watchEvent } from "../../src/api/schemas.ts";
-import { register } from "../support/commands.ts";
+import { register } from "../support/values/commands.ts";
 import { needs, needsTerminal } from "../support/needs.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 import { entryPoint, start, statusOf } from "./real-process.ts";
 import { servedMember } from "./served-member.ts";
 

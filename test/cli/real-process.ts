@@ -3,7 +3,7 @@
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { onTestFinished } from "vitest";
-import type { LocalMember } from "../support/local-member.ts";
+import type { LocalMember } from "../support/clusters/local-member.ts";
 
 export const entryPoint = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 

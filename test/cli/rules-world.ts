@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, vi } from "vitest";
 import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { withIssuer } from "../serving/logins/harness.ts";
-import type { TestIssuer } from "../support/issuer.ts";
+import type { TestIssuer } from "../support/targets/issuer.ts";
 import { rollcall, type Ended } from "./commands.ts";
 import { backupOfNothing, nameItself } from "./served-member.ts";
 

@@ -10,9 +10,9 @@ import type { SnapshotSource } from "../../src/cluster/replica/ports.ts";
 import { backupBytes, backupFormat } from "../../src/cluster/replica/snapshots/backup.ts";
 import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts";
 import { openMemberStorage } from "../../src/cluster/storage/open-member.ts";
-import type { LocalMember } from "../support/local-member.ts";
+import type { LocalMember } from "../support/clusters/local-member.ts";
 import { serve } from "../protocols/native/harness.ts";
-import { restoring } from "../support/records.ts";
+import { restoring } from "../support/values/records.ts";
 
 export async function servedMember(
   options: Parameters<typeof serve>[0] = {},

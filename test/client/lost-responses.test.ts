@@ -10,8 +10,8 @@ import { allExamples } from "../../src/protocols/native/docs/store-examples.ts";
 import { endpoints, pathsOf, storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { ownWorkInTurns } from "../../src/serving/overload/long-work.ts";
 import { withIssuer } from "../serving/logins/harness.ts";
-import { TestIssuer } from "../support/issuer.ts";
-import { losingProxy } from "../support/losing-proxy.ts";
+import { TestIssuer } from "../support/targets/issuer.ts";
+import { losingProxy } from "../support/targets/losing-proxy.ts";
 
 const writes = [...endpoints, ...storeEndpoints]
   .filter(({ kind, method }) => method !== "GET" && kind !== "server")

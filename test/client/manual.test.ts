@@ -15,8 +15,8 @@ import {
   page,
   startGreeter,
   expectStopWithoutFailedCall,
-} from "../support/client-page.ts";
-import { ShellProcess } from "../support/shell-process.ts";
+} from "../support/manual/client-page.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
 
 /** The names in the first column of the tables that follow the text, up to the next heading. */
 function namesAfter(text: string): readonly string[] {

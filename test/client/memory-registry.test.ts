@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
-import { startProvider } from "../support/http-provider.ts";
+import { startProvider } from "../support/targets/http-provider.ts";
 
 function start(addresses: Record<string, string | readonly string[]>): Registry {
   const registry = new Registry({ addresses, deregisterOnExit: false });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { fullJitter } from "../../src/base/lib/backoff.ts";
 import { Members } from "../../src/client/cluster/members.ts";
 import { RetryBudget } from "../../src/client/calls/retry-budget.ts";
-import { HandClock } from "../support/hand-clock.ts";
+import { HandClock } from "../support/time/hand-clock.ts";
 
 const first = (): number => 0;
 

@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, type TestContext } from "vitest";
 import type { Json } from "../../src/api/types.ts";
-import type { TestCluster } from "../support/cluster.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import type { TestCluster } from "../support/clusters/cluster.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { needs } from "../support/needs.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 import { startServers } from "./clients.ts";
 
 const page = readFileSync(new URL("../../src/manual/any-language.md", import.meta.url), "utf8");

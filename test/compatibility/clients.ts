@@ -12,10 +12,10 @@ import { pipeline } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, type TestContext } from "vitest";
 import { accessRights, type GrantsJson } from "../../src/base/lib/access-token.ts";
-import { steadyLeader, TestCluster, type ClusterSettings } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
+import { steadyLeader, TestCluster, type ClusterSettings } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
 import { needs } from "../support/needs.ts";
-import { ShellProcess } from "../support/shell-process.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
 
 interface Language {
   /** The file by which it is recognised. It pins the versions of the libraries. */

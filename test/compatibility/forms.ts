@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { expect } from "vitest";
-import { waitFor } from "../support/wait-for.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 type Pairs = Readonly<Record<string, string>>;
 

@@ -6,14 +6,14 @@ import { expect, onTestFinished, test } from "vitest";
 import type { ClientList } from "../../src/api/types.ts";
 import { Registry } from "../../src/client/registry.ts";
 import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
-import { certificatesFor } from "../support/certificates.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { freePortRun } from "../support/free-ports.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { certificatesFor } from "../support/machine/certificates.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { needs } from "../support/needs.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 import { build } from "./clients.ts";
 
 /** Each team uses one protocol, and is named after it. Three of them share a service, and so call each other. */

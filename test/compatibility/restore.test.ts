@@ -1,8 +1,8 @@
 /** Providers and consumers keep running through a restore. `src/manual/after-a-restore.md` has the results. */
 
 import { expect, test } from "vitest";
-import { backUp, restore } from "../support/restore.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { backUp, restore } from "../support/clusters/restore.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 import { build, startAs, startServers, type Servers } from "./clients.ts";
 
 const all = ({ addresses }: Servers): string => addresses.join(",");

@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
-import type { TestCluster } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { startProvider } from "../support/http-provider.ts";
+import type { TestCluster } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { startProvider } from "../support/targets/http-provider.ts";
 import { needs } from "../support/needs.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 import { build, startAs, startServers, type Servers } from "./clients.ts";
 import { provide } from "./xds/provider.ts";
 

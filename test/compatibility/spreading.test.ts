@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
 import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePortRun } from "../support/free-ports.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { needs } from "../support/needs.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import { build, startAs, tokenFlags, tokensFor } from "./clients.ts";
 
 /** `listeners`: by port, the lines of its section. */

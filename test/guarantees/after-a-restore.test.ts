@@ -4,8 +4,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { firstLeaseOf, linkSessionsPath } from "../../src/base/lib/link-marks.ts";
 import { continueAfterRestore } from "../../src/state/machine/restore.ts";
 import { ask } from "../real-clusters/worst-day/program.ts";
-import { EtcdClient } from "../support/etcd-client.ts";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { EtcdClient } from "../support/clients/etcd-client.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import { aWorld, type Protocol } from "./world.ts";
 
 const ttlMs = 60_000;

@@ -6,9 +6,15 @@ import type { MemberCore } from "../../src/serving/core.ts";
 import { WatchedNames } from "../../src/serving/follow/watched-names.ts";
 import { isRefusalForLoad } from "../../src/serving/overload/waiting.ts";
 import { policies, type Policy } from "../../src/serving/policy.ts";
-import { register } from "../support/commands.ts";
-import { advanceDuring, advanceUntil, pollWithin, restoreClock, stopClock } from "../support/fake-clock.ts";
-import { aRequest } from "../support/local-core.ts";
+import { register } from "../support/values/commands.ts";
+import {
+  advanceDuring,
+  advanceUntil,
+  pollWithin,
+  restoreClock,
+  stopClock,
+} from "../support/time/fake-clock.ts";
+import { aRequest } from "../support/clusters/local-core.ts";
 import { allDrivers } from "./all-drivers.ts";
 import { host, type Driver, type Endpoint, type Subscriber } from "./driver.ts";
 import { StatusError } from "./refusal.ts";

@@ -1,7 +1,7 @@
 /** The ways, beside a registration, by which an address could reach the consumers of a service. */
 
 import { onTestFinished } from "vitest";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import type { Endpoint } from "./driver.ts";
 import { StatusError } from "./refusal.ts";
 

@@ -12,10 +12,10 @@ import { configurationRequests } from "../../src/protocols/nacos/grpc/configurat
 import { namingRequests } from "../../src/protocols/nacos/grpc/naming-requests.ts";
 import type { Endpoint as OwnEndpoint, Route } from "../../src/serving/listeners/http/endpoint.ts";
 import type { Policy } from "../../src/serving/policy.ts";
-import { register } from "../support/commands.ts";
-import type { LocalMember } from "../support/local-member.ts";
-import { NacosClient } from "../support/nacos-client.ts";
-import { ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { register } from "../support/values/commands.ts";
+import type { LocalMember } from "../support/clusters/local-member.ts";
+import { NacosClient } from "../support/clients/nacos-client.ts";
+import { ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import { host, type Endpoint } from "./driver.ts";
 import { admin, aToken, type Protocol, type Side } from "./world.ts";
 

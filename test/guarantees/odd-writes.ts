@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { recordedKeys } from "../protocols/common/keys/recorded-keys.ts";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import { host, type Endpoint } from "./driver.ts";
 import type { Protocol } from "./world.ts";
 

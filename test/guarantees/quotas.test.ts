@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { seededRandom } from "../support/random.ts";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import { allDrivers } from "./all-drivers.ts";
 import { aToken, aWorld, type Protocol } from "./world.ts";
 

@@ -1,7 +1,7 @@
 /** The rows of the matrix that hold for every route that reads. `reads.test.ts` runs them. */
 
 import { unknownStaleMs } from "../../src/serving/member.ts";
-import type { LocalMember } from "../support/local-member.ts";
+import type { LocalMember } from "../support/clusters/local-member.ts";
 import type { Reply } from "./every-read.ts";
 import type { Refusal } from "./refusal.ts";
 import type { Side, World } from "./world.ts";

@@ -25,8 +25,8 @@ import {
 } from "../../src/cluster/replica/registry-member.ts";
 import type { MemberCore } from "../../src/serving/core.ts";
 import { serveNothing } from "../protocols/native/harness.ts";
-import { freePortRun } from "../support/free-ports.ts";
-import { LocalMember } from "../support/local-member.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import { LocalMember } from "../support/clusters/local-member.ts";
 import type { Endpoint } from "./driver.ts";
 
 export type Protocol = GatewayName | "native";

@@ -16,7 +16,7 @@ import { ZooKeeperSide } from "../../src/links/sides/zookeeper.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { serve } from "../protocols/native/harness.ts";
-import { flags } from "../support/zookeeper-client.ts";
+import { flags } from "../support/clients/zookeeper-client.ts";
 import { countRequests } from "./counting-proxy.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
 import { askEtcd, serveKeys, zooKeeperAt } from "./key-copies.ts";

@@ -10,7 +10,7 @@ import { LinkProcess } from "../../src/links/link.ts";
 import { checkSettings, defaultSettings, type LinkSettings } from "../../src/links/settings.ts";
 import type { LinkContext } from "../../src/links/context.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
-import { startStopwatch } from "../support/running-time.ts";
+import { startStopwatch } from "../support/time/running-time.ts";
 
 type Given = Partial<LinkSettings> & Pick<LinkSettings, "url">;
 

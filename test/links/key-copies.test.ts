@@ -1,7 +1,7 @@
 /** The copies of keys of etcd and ZooKeeper: what they hold, and that a drain does not take them from the link. */
 
 import { expect, test } from "vitest";
-import { flags } from "../support/zookeeper-client.ts";
+import { flags } from "../support/clients/zookeeper-client.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
 import { askEtcd, expectEtcdKeysCopied, serveKeys, expectZnodesCopied, zooKeeperAt } from "./key-copies.ts";
 

@@ -8,7 +8,7 @@ import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { serve } from "../protocols/native/harness.ts";
 import { seededRandom } from "../support/random.ts";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
 
 export async function serveKeys(protocol: "etcd" | "zookeeper", commandVersion?: number) {

@@ -7,11 +7,11 @@ import type { ServiceList } from "../../src/client/types.ts";
 import { linkOf, obstaclesOf, type Link } from "../../src/api/diagnosis/links.ts";
 import { linksNamespace } from "../../src/base/lib/link-marks.ts";
 import { tokenFlags, type Tokens } from "../compatibility/clients.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { freePortRun } from "../support/free-ports.ts";
-import { compileCache } from "../support/member-process.ts";
-import { ShellProcess } from "../support/shell-process.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import { compileCache } from "../support/clusters/member-process.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
 import { protocols, type ProtocolName } from "./protocols.ts";
 
 export interface OldRegistry {

@@ -10,7 +10,7 @@ import { defaultSettings } from "../../src/links/settings.ts";
 import { recordFor } from "../../src/links/record.ts";
 import { survey } from "../../src/links/survey.ts";
 import { untilFirstEnds } from "../../src/links/tasks.ts";
-import { freePorts } from "../support/free-ports.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
 import { countRequests } from "./counting-proxy.ts";
 import { expectSoon, linkTo, NacosAt, standIn } from "./nacos-round-trip.ts";
 

@@ -13,11 +13,11 @@ import { dataOf, isAbsent, NacosApi, type Operation } from "../../src/links/side
 import { storeKeysDirection } from "../../src/links/record.ts";
 import type { ServeOptions } from "../protocols/native/harness.ts";
 import { serveHttp } from "../protocols/nacos/serve-nacos.ts";
-import { freePorts } from "../support/free-ports.ts";
-import type { Fields } from "../support/nacos-client.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import type { Fields } from "../support/clients/nacos-client.ts";
 import { checkAsyncProperty } from "../support/property.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
-import { pollFor } from "../support/running-time.ts";
+import { pollFor } from "../support/time/running-time.ts";
 
 type Parameters = Record<string, string | number | boolean>;
 

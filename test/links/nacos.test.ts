@@ -8,7 +8,7 @@ import { Ledger } from "../../src/links/ledger.ts";
 import { createRecord, recordFor } from "../../src/links/record.ts";
 import { defaultSettings, withDefaultNamespace } from "../../src/links/settings.ts";
 import { serve } from "../protocols/native/harness.ts";
-import { pollFor } from "../support/running-time.ts";
+import { pollFor } from "../support/time/running-time.ts";
 import { linkContext } from "./in-process.ts";
 import {
   expectEqualConfigurations,

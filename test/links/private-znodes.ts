@@ -1,7 +1,7 @@
 /** Znodes whose ACLs change under a link. The old registry is a real ZooKeeper, or a second Rollcall. */
 
 import { expect } from "vitest";
-import { flags } from "../support/zookeeper-client.ts";
+import { flags } from "../support/clients/zookeeper-client.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
 import { serveKeys, zooKeeperAt } from "./key-copies.ts";
 

@@ -1,7 +1,7 @@
 /** Providers, consumers and persistent keys in each protocol. The same code speaks to the old registry and to Rollcall. */
 
 import { onTestFinished } from "vitest";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 
 export type ProtocolName = keyof typeof protocols;
 

@@ -6,7 +6,7 @@ import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import { xdsServer } from "../../src/protocols/xds/server.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { serve } from "../protocols/native/harness.ts";
-import { XdsClient } from "../support/xds-client.ts";
+import { XdsClient } from "../support/clients/xds-client.ts";
 import { linkContext, listed, startLink } from "./in-process.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely

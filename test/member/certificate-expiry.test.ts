@@ -4,7 +4,7 @@ import { defaultConfig } from "../../src/base/config/options.ts";
 import { CertificateExpiry } from "../../src/member/certificate-expiry.ts";
 import { loggerTo } from "../../src/base/observability/logger.ts";
 import { Metrics } from "../../src/serving/metrics/metrics.ts";
-import { certificatesFor } from "../support/certificates.ts";
+import { certificatesFor } from "../support/machine/certificates.ts";
 
 const dayMs = 86_400_000;
 

@@ -10,8 +10,8 @@ import { makeCertificates } from "../../src/cli/access/certificates.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { Member } from "../../src/member/member.ts";
 import { loggerTo } from "../../src/base/observability/logger.ts";
-import { certificatesFor } from "../support/certificates.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { certificatesFor } from "../support/machine/certificates.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 /** A member with TLS on both ports, and what its clients need. */
 async function serveWithTls() {

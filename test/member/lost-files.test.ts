@@ -14,7 +14,7 @@ import { folderWith } from "../agent/folder.ts";
 import { anEntry, baseAt, membership } from "../cluster/storage/machine.ts";
 import { seedsFor } from "../support/property.ts";
 import { seededRandom } from "../support/random.ts";
-import { changesOf, recordOf } from "../support/records.ts";
+import { changesOf, recordOf } from "../support/values/records.ts";
 
 const filesIn = (dir: string): string[] =>
   fs.readdirSync(dir, { recursive: true, encoding: "utf8" }).toSorted();

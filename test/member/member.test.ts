@@ -6,7 +6,7 @@ import type { Config } from "../../src/base/config/options.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { Member } from "../../src/member/member.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 /** The only member of its cluster, on ports that the system chooses. */
 function configOfOne(): Config {

@@ -6,8 +6,8 @@ import { readConfig } from "../../src/base/config/read-config.ts";
 import { readConfigFile } from "../../src/base/config/read-file.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { NextStart } from "../../src/member/next-start.ts";
-import { certificatesFor } from "../support/certificates.ts";
-import { membershipOf } from "../support/replica-options.ts";
+import { certificatesFor } from "../support/machine/certificates.ts";
+import { membershipOf } from "../support/clusters/replica-options.ts";
 
 const listOf = (...ids: readonly string[]): string => ids.map((id) => `${id}=http://${id}:7501`).join(",");
 

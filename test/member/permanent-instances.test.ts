@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { permanentMark } from "../../src/base/lib/reserved.ts";
 import { renewPermanentInstances } from "../../src/member/permanent-instances.ts";
-import { aKey, register } from "../support/commands.ts";
-import { localCore } from "../support/local-core.ts";
+import { aKey, register } from "../support/values/commands.ts";
+import { localCore } from "../support/clusters/local-core.ts";
 
 const hourMs = 3_600_000;
 

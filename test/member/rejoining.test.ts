@@ -5,7 +5,7 @@ import { silentLogger } from "../../src/base/observability/logger.ts";
 import { Rejoining, rejoiningMsMax } from "../../src/member/rejoining.ts";
 import { calmMs, fleetMin, returnMsMax } from "../../src/member/returning-clients.ts";
 import { seededRandom } from "../support/random.ts";
-import { VirtualCluster } from "../support/virtual-cluster.ts";
+import { VirtualCluster } from "../support/clusters/virtual-cluster.ts";
 
 function aCluster(members = 3) {
   const cluster = new VirtualCluster({ members, random: seededRandom(5) });

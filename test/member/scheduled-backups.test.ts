@@ -9,7 +9,7 @@ import { buffer } from "node:stream/consumers";
 import { backupBytes } from "../../src/cluster/replica/snapshots/backup.ts";
 import { encodeChunk } from "../../src/cluster/storage/snapshot/snapshot-transfer.ts";
 import { totalsOf, type StateRecord } from "../../src/state/common/record-format.ts";
-import { recordOf } from "../support/records.ts";
+import { recordOf } from "../support/values/records.ts";
 import { emptyBase as base } from "../../src/cluster/storage/log-base.ts";
 
 const stored = [recordOf("a", 1), recordOf("b", 2)];

@@ -10,9 +10,9 @@ import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { nacosServer } from "../../src/protocols/nacos/grpc/server.ts";
 import { xdsServer } from "../../src/protocols/xds/server.ts";
 import { serve } from "./native/harness.ts";
-import { EtcdClient } from "../support/etcd-client.ts";
-import { NacosClient } from "../support/nacos-client.ts";
-import { XdsClient } from "../support/xds-client.ts";
+import { EtcdClient } from "../support/clients/etcd-client.ts";
+import { NacosClient } from "../support/clients/nacos-client.ts";
+import { XdsClient } from "../support/clients/xds-client.ts";
 
 const listen = { host: "127.0.0.1", port: 0 };
 

@@ -5,7 +5,7 @@ import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { nacosRoutes } from "../../src/protocols/nacos/http/routes.ts";
 import { unknownStaleMs } from "../../src/serving/member.ts";
 import { serveNothing } from "./native/harness.ts";
-import { LocalMember } from "../support/local-member.ts";
+import { LocalMember } from "../support/clusters/local-member.ts";
 
 const token = { name: "ops", sha256: Buffer.alloc(32), rights: [], namespace: null, servicePrefix: null };
 

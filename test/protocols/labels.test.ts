@@ -11,7 +11,7 @@ import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import { withProtocol, zoneOf } from "../../src/state/registry/labels.ts";
 import { registryLimits } from "../../src/state/registry/limits.ts";
-import { EtcdClient } from "../support/etcd-client.ts";
+import { EtcdClient } from "../support/clients/etcd-client.ts";
 import { serveConsul } from "./consul/serve-consul.ts";
 import { listen, serveHttp } from "./nacos/serve-nacos.ts";
 

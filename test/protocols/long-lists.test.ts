@@ -5,8 +5,8 @@ import { defaultConfig } from "../../src/base/config/options.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { nodesPlace } from "../../src/state/registry/model.ts";
 import { serve } from "./native/harness.ts";
-import { register } from "../support/commands.ts";
-import type { LocalMember } from "../support/local-member.ts";
+import { register } from "../support/values/commands.ts";
+import type { LocalMember } from "../support/clusters/local-member.ts";
 import { serveConsul } from "./consul/serve-consul.ts";
 import { serveNacos } from "./nacos/serve-nacos.ts";
 

@@ -17,7 +17,7 @@ import { linkContext, startLink } from "../links/in-process.ts";
 import { serve } from "./native/harness.ts";
 import { listen, serveHttp } from "./nacos/serve-nacos.ts";
 import { checkProperty } from "../support/property.ts";
-import { pollFor } from "../support/running-time.ts";
+import { pollFor } from "../support/time/running-time.ts";
 
 const host = "10.0.0.1";
 

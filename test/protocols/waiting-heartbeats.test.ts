@@ -6,7 +6,7 @@ import { eurekaRoutes } from "../../src/protocols/eureka/gateway.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { RenewalRounds, roundMs } from "../../src/serving/writes/renewal-rounds.ts";
 import { serve, type Served } from "./native/harness.ts";
-import { ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import { listen, serveHttp } from "./nacos/serve-nacos.ts";
 
 type Member = Pick<Served, "core" | "member">;

@@ -3,10 +3,10 @@
 import { Resolver } from "node:dns/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { aService, SimulatedAgent } from "../support/simulated-agent.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { aService, SimulatedAgent } from "../support/clients/simulated-agent.ts";
 
 function soon<Value>(read: () => Value) {
   return expect.poll(read, { timeout: 60_000, interval: 100 });

@@ -6,13 +6,13 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "n
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { folderWith } from "../agent/folder.ts";
-import { certificatesFor } from "../support/certificates.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { runPage } from "../support/manual-page.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { certificatesFor } from "../support/machine/certificates.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { runPage } from "../support/manual/manual-page.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const reader = "the-secret-of-the-reader";
 

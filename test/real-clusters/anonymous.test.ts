@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ClientList } from "../../src/api/types.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
 
 test("a client of a member that does not ask for tokens yet counts as a client without a token", async () => {
   const cluster = await TestCluster.prepare({ size: 2, flags: steadyLeader });

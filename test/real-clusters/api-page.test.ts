@@ -7,13 +7,13 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { platform } from "../../src/base/config/platform.ts";
 import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePortRun } from "../support/free-ports.ts";
-import { TestIssuer } from "../support/issuer.ts";
-import { NacosClient } from "../support/nacos-client.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import { TestIssuer } from "../support/targets/issuer.ts";
+import { NacosClient } from "../support/clients/nacos-client.ts";
 import { needs } from "../support/needs.ts";
-import { waitFor } from "../support/wait-for.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 
 interface Example {
   /** The heading, such as `GET /v1/cluster`. */

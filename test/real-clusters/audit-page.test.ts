@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { readFolder } from "../../src/cluster/storage/disaster/read-folder.ts";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 
 test("the audit trail is as the manual says, and a backup has it and the hashes of stored tokens", async () => {
   const page = await runPage("audit.md");

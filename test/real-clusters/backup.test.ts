@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { verifyBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
 import { rollcall } from "../cli/commands.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
 import { needs } from "../support/needs.ts";
 
 const program = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));

@@ -11,7 +11,7 @@ import {
 } from "../../scripts/lib/torture/bad-days/bounds.ts";
 import { Caller, ProviderServer } from "../../scripts/lib/torture/bad-days/calls.ts";
 import { allowanceMs, longest, Stay } from "../../scripts/lib/torture/bad-days/stays.ts";
-import { freePortRun } from "../support/free-ports.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
 
 const lease: Dead = {
   protocol: { ttlMs: 10_000 },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ClientList } from "../../src/api/types.ts";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 
 test("every command of the section about clients works, and finds the clients of other members", async () => {
   const page = await runPage("command-line.md");

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
 import { md5Of } from "../../src/protocols/nacos/configurations/stored-configuration.ts";
 import { rollcall } from "../cli/commands.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePortRun } from "../support/free-ports.ts";
-import { NacosClient } from "../support/nacos-client.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import { NacosClient } from "../support/clients/nacos-client.ts";
 
 test("put --wait succeeds only when the listeners of all members have the version", async () => {
   const cluster = await TestCluster.prepare({ flags: steadyLeader });

@@ -4,10 +4,10 @@
  */
 
 import { expect, onTestFinished, test } from "vitest";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
 import { Contract, type Asked, type Got } from "../support/contract.ts";
-import type { MemberProcess } from "../support/member-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 import { registration, rows, type Step } from "./contract-steps.ts";
 
 function expected({ gives }: Step): readonly unknown[] {

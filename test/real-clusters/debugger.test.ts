@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import { folderWith } from "../agent/folder.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { ShellProcess } from "../support/shell-process.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
 
 // As npm starts it, without flags for Node.
 const rollcall = `${process.execPath} src/cli/main.ts`;

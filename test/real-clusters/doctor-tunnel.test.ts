@@ -6,9 +6,9 @@ import { connect, createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 
 async function startPods(size: number): Promise<TestCluster> {
   const cluster = await TestCluster.prepare({ size, flags: steadyLeader });

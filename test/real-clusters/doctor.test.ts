@@ -1,10 +1,10 @@
 // What an operator reads at three in the morning. test/api/diagnosis/ has the other causes; full-disk.test.ts fills disks.
 
 import { expect, test } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
-import { rollcall, type CommandResult } from "../support/command.ts";
-import { register } from "../support/registrations.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall, type CommandResult } from "../support/machine/command.ts";
+import { register } from "../support/clients/registrations.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 test("doctor names a service that lost all its instances, and two members that were killed, with the next command", async () => {
   const cluster = await TestCluster.start();

@@ -2,9 +2,9 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 /** The number of calls that the consumer has reported so far. */
 function callsOf(consumer: ShellProcess): number {

@@ -2,10 +2,10 @@
 
 import { request } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
-import type { MemberProcess } from "../support/member-process.ts";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 
 interface Ports {
   readonly etcd: number;

@@ -2,11 +2,11 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { TestCluster, type ClusterAnswer } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import type { MemberProcess } from "../support/member-process.ts";
-import { listAt, register, registerAll } from "../support/registrations.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { TestCluster, type ClusterAnswer } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
+import { listAt, register, registerAll } from "../support/clients/registrations.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 interface IdentityFile {
   readonly clusterId: string | null;

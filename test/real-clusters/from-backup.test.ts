@@ -4,8 +4,8 @@ import { createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { rollcall } from "../cli/commands.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { servedBackup } from "../support/served-backup.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { servedBackup } from "../support/clusters/served-backup.ts";
 
 test("a served backup calls nobody, expires nothing and writes nothing, whatever the variables say", async () => {
   let calls = 0;

@@ -4,11 +4,11 @@ import { execFileSync } from "node:child_process";
 import { closeSync, mkdirSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { needsMounts } from "../support/needs.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const instances = "/v1/services/web/instances";
 const registration = { host: "10.0.0.1", port: 80, ttlMs: 600_000 };

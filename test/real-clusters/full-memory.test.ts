@@ -1,9 +1,9 @@
 // A real member with a small heap, and a program that never stops registering.
 
 import { expect, test } from "vitest";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 test("a runaway program is refused before the smallest voter runs out of memory, and doctor names it", async () => {
   const cluster = await TestCluster.prepare({ flags: steadyLeader });

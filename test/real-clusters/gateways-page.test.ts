@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { gatewayLines, gatewayPortsOf, usualBasePort } from "../../src/cli/dev/local-gateways.ts";
 import { isPortFree } from "../../src/cli/dev/is-port-free.ts";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 import { needs } from "../support/needs.ts";
 
 test("dev --gateways opens every gateway at every member, where it says", async (context) => {

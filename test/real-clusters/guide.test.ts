@@ -1,7 +1,7 @@
 // The guide for machines with systemd, from its first command to its last, on one cluster.
 
 import { expect, test } from "vitest";
-import { blocksOf, GuideSite } from "../support/guide-site.ts";
+import { blocksOf, GuideSite } from "../support/manual/guide-site.ts";
 import { needs } from "../support/needs.ts";
 
 const pages = ["deployment", "connect", "restart", "members", "backups", "recovery", "upgrades", "rotation"];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 
 test("every command of the page on health checks works", async () => {
   const page = await runPage("health-checks.md");

@@ -2,12 +2,12 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { releases, unpackRelease } from "../release/releases.ts";
-import { CheckTargets } from "../support/check-targets.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { freePortRun } from "../support/free-ports.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { CheckTargets } from "../support/targets/check-targets.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { needsCommits } from "../support/needs.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 test("checks of Consul and Nacos clients keep running through a rolling upgrade, and become typed", async (context) => {
   needsCommits(context, releases.second);

@@ -3,12 +3,12 @@
 import { Resolver } from "node:dns/promises";
 import { expect, test } from "vitest";
 import type { HistoryEventJson } from "../../src/api/types.ts";
-import { CheckTargets } from "../support/check-targets.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePortRun, freePorts } from "../support/free-ports.ts";
-import type { MemberProcess } from "../support/member-process.ts";
-import { waitFor } from "../support/wait-for.ts";
-import { XdsClient } from "../support/xds-client.ts";
+import { CheckTargets } from "../support/targets/check-targets.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun, freePorts } from "../support/machine/free-ports.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
+import { XdsClient } from "../support/clients/xds-client.ts";
 
 const count = 8;
 const service = "/v1/services/db";

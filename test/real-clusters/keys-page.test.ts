@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 
 test("every command of the page on keys works, and any bytes pass through pipes unchanged", async () => {
   const page = await runPage("keys.md");

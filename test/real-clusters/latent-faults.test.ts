@@ -11,9 +11,9 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Verdict } from "../../src/api/diagnosis/verdict.ts";
 import type { Cluster } from "../../src/api/types.ts";
 import { readSurvivor } from "../../src/cluster/storage/disaster/survivors.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const instance = { host: "127.0.0.1", port: 80, ttlMs: 600_000 };

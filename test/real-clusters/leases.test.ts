@@ -4,10 +4,10 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
-import type { MemberProcess } from "../support/member-process.ts";
-import { listAt, register } from "../support/registrations.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
+import { listAt, register } from "../support/clients/registrations.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const getCluster = TestCluster.forFile();
 
@@ -26,7 +26,7 @@ test("an instance that nobody renews leaves every member's list, but not before 
 /** The longest that is allowed: in these tests such an instance must not be removed. */
 const lingerMsMax = 60_000;
 
-const script = fileURLToPath(new URL("../support/presence-client.ts", import.meta.url));
+const script = fileURLToPath(new URL("../support/clients/presence-client.ts", import.meta.url));
 
 /**
  * Registers instances with a TTL that plays no part in the test. Resolves with `service/id/incarnation` of

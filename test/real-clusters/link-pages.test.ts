@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 
 test("the guide for a move works as written", async () => {
   const page = await runPage("migration.md");

@@ -3,10 +3,10 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
-import { certificatesFor } from "../support/certificates.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { freePortRun } from "../support/free-ports.ts";
+import { certificatesFor } from "../support/machine/certificates.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
 
 const gateways = ["consul", "nacos", "etcd", "zookeeper"];
 

@@ -5,8 +5,8 @@ import { Agent, createServer, request, type IncomingMessage } from "node:http";
 import { connect, type AddressInfo } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { Links } from "../../scripts/lib/torture/links.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const cleanUps: (() => Promise<unknown>)[] = [];
 afterEach(async () => {

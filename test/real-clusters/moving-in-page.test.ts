@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 
 test("after the steps of the page the service is still there, and a client needs a token and TLS", async () => {
   const page = await runPage("moving-in.md");

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { freePortRun } from "../support/free-ports.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 interface List {
   readonly hosts: readonly unknown[];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 
 test("the commands of the Nacos page disable an instance, and move a configuration", async () => {
   const page = await runPage("nacos.md");

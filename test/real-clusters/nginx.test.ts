@@ -4,11 +4,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
-import { freePortRun } from "../support/free-ports.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
 import { needs } from "../support/needs.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const page = readFileSync(new URL("../../src/manual/load-balancers.md", import.meta.url), "utf8");
 const lines = /```nginx\n(.*?)```/s.exec(page)![1]!;

@@ -6,8 +6,8 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePortRun, freePorts } from "../support/free-ports.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun, freePorts } from "../support/machine/free-ports.ts";
 import { seededRandom } from "../support/random.ts";
 import { addIssuer } from "./odd-values/logins.ts";
 import { sendValid, Target, type Write } from "./odd-values/senders.ts";

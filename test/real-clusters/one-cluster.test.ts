@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Verdict } from "../../src/api/diagnosis/verdict.ts";
 import { rollcall } from "../cli/commands.ts";
-import { TestCluster, type ClusterAnswer } from "../support/cluster.ts";
-import type { MemberProcess } from "../support/member-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { TestCluster, type ClusterAnswer } from "../support/clusters/cluster.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const instances = "/v1/services/web/instances";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { blocksOf, GuideSite } from "../support/guide-site.ts";
+import { blocksOf, GuideSite } from "../support/manual/guide-site.ts";
 import { needs } from "../support/needs.ts";
-import { servedBackup } from "../support/served-backup.ts";
+import { servedBackup } from "../support/clusters/served-backup.ts";
 
 test("the drill brings back a prefix and a configuration, on three members with TLS and tokens", async (context) => {
   needs(context, "curl", "openssl");

@@ -1,13 +1,13 @@
 /** The steps of "Move a running cluster to TLS" in security.md, on real members. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { certificatesFor } from "../support/certificates.ts";
-import { steadyLeader, TestCluster, type ClusterAnswer } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { certificatesFor } from "../support/machine/certificates.ts";
+import { steadyLeader, TestCluster, type ClusterAnswer } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { Registry } from "../../src/client/registry.ts";
-import { startStopwatch } from "../support/running-time.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { startStopwatch } from "../support/time/running-time.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 test(
   "members move to TLS and back by rolling restarts, while every write succeeds",

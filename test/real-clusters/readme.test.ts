@@ -23,11 +23,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { freePortRun } from "../support/free-ports.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
 import { needs } from "../support/needs.ts";
-import { servedBackup } from "../support/served-backup.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { servedBackup } from "../support/clusters/served-backup.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const readme = readFileSync(join(root, "README.md"), "utf8");

@@ -20,13 +20,13 @@ import { openMemberStorage } from "../../src/cluster/storage/open-member.ts";
 import { saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
 import { readSurvivor } from "../../src/cluster/storage/disaster/survivors.ts";
 import { baseAt, membership } from "../cluster/storage/machine.ts";
-import { register } from "../support/commands.ts";
+import { register } from "../support/values/commands.ts";
 import { needsPowerShim } from "../support/needs.ts";
 import { seededRandom } from "../support/random.ts";
-import { memberLimits, memberSteps, partsOf, type Step } from "../support/real-history.ts";
-import { changesOf, numberIn, recordOf, restoring } from "../support/records.ts";
+import { memberLimits, memberSteps, partsOf, type Step } from "../support/clusters/real-history.ts";
+import { changesOf, numberIn, recordOf, restoring } from "../support/values/records.ts";
 
-const history = fileURLToPath(new URL("../support/real-history.ts", import.meta.url));
+const history = fileURLToPath(new URL("../support/clusters/real-history.ts", import.meta.url));
 
 /** Each crash point takes a process, so a run tries every ninth. EVERY=1 tries all. */
 const every = Number(process.env["EVERY"] ?? 9);

@@ -3,10 +3,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { MemberProcess, type MemberSettings } from "../support/member-process.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { MemberProcess, type MemberSettings } from "../support/clusters/member-process.ts";
 
 const getCluster = TestCluster.forFile({ size: 1 });
 

@@ -7,11 +7,11 @@ import { afterAll, beforeEach, expect, test } from "vitest";
 import type { Json } from "../../src/api/types.ts";
 import { run, untilUpgraded } from "../release/members.ts";
 import { releases, unpackRelease, type Release } from "../release/releases.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { compileCache, type MemberProcess } from "../support/member-process.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { compileCache, type MemberProcess } from "../support/clusters/member-process.ts";
 import { needsCommits } from "../support/needs.ts";
-import { ShellProcess } from "../support/shell-process.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
 
 const today = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 

@@ -12,14 +12,14 @@ import {
   type Release,
   type ReleaseName,
 } from "../release/releases.ts";
-import { CheckTargets } from "../support/check-targets.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { CheckTargets } from "../support/targets/check-targets.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { needsCommits } from "../support/needs.ts";
-import { listAt } from "../support/registrations.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { listAt } from "../support/clients/registrations.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const names = releasesSince("third");
 const unpacked = new Map<ReleaseName, Release>();

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { keyStoreNames } from "../../src/api/key-stores.ts";
 import type { Json } from "../../src/api/types.ts";
-import { servedBackup } from "../support/served-backup.ts";
+import { servedBackup } from "../support/clusters/served-backup.ts";
 import * as Client from "../../src/client/registry.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import {
@@ -27,13 +27,13 @@ import {
 } from "../release/releases.ts";
 import { run, untilUpgraded } from "../release/members.ts";
 import { Load } from "../release/load.ts";
-import { steadyLeader, TestCluster, type Answer, type ClusterSettings } from "../support/cluster.ts";
-import { freePortRun, freePorts } from "../support/free-ports.ts";
-import { compileCache, type MemberProcess } from "../support/member-process.ts";
-import { losingProxy } from "../support/losing-proxy.ts";
+import { steadyLeader, TestCluster, type Answer, type ClusterSettings } from "../support/clusters/cluster.ts";
+import { freePortRun, freePorts } from "../support/machine/free-ports.ts";
+import { compileCache, type MemberProcess } from "../support/clusters/member-process.ts";
+import { losingProxy } from "../support/targets/losing-proxy.ts";
 import { needsCommits } from "../support/needs.ts";
-import { listAt } from "../support/registrations.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { listAt } from "../support/clients/registrations.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const today = {
   program: fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url)),

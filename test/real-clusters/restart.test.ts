@@ -1,10 +1,10 @@
 import { rmSync, watch } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { TestCluster, type ClusterAnswer } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { register } from "../support/registrations.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { TestCluster, type ClusterAnswer } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { register } from "../support/clients/registrations.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const getCluster = TestCluster.forFile();
 

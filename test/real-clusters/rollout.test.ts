@@ -2,9 +2,9 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { Links } from "../../scripts/lib/torture/links.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 test("during its shutdown delay a leader is unready, hands over, and serves writes on new connections", async () => {
   const cluster = await TestCluster.start({ flags: { ...steadyLeader, "shutdown-delay-ms": "300000" } });

@@ -5,15 +5,15 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
-import { certificatesFor, type TestCertificates } from "../support/certificates.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { rollcall } from "../support/command.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { TestIssuer } from "../support/issuer.ts";
-import type { MemberProcess } from "../support/member-process.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { certificatesFor, type TestCertificates } from "../support/machine/certificates.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { rollcall } from "../support/machine/command.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import { TestIssuer } from "../support/targets/issuer.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 
 const [oldSecret, newSecret] = ["the old secret of the members", "the new secret of the members"];
 

@@ -3,9 +3,9 @@
 import { expect, onTestFinished, test } from "vitest";
 import { run, untilUpgraded } from "../release/members.ts";
 import { releases, unpackRelease } from "../release/releases.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
-import type { MemberProcess } from "../support/member-process.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { needsCommits } from "../support/needs.ts";
 
 const commit = releases["1.0.0"];

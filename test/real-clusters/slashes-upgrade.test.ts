@@ -3,8 +3,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { run } from "../release/members.ts";
 import { releases, unpackRelease } from "../release/releases.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
 import { needsCommits } from "../support/needs.ts";
 
 const commit = releases["1.2.0"];

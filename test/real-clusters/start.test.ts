@@ -8,9 +8,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
-import { freePortRun } from "../support/free-ports.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { NeverError, waitFor } from "../support/wait-for.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { NeverError, waitFor } from "../support/time/wait-for.ts";
 
 const script = fileURLToPath(new URL("../../scripts/start", import.meta.url));
 

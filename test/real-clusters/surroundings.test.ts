@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../support/free-ports.ts";
+import { freePorts } from "../support/machine/free-ports.ts";
 import { needsTerminal } from "../support/needs.ts";
-import { ShellProcess } from "../support/shell-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { ShellProcess } from "../support/machine/shell-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 /** `run` gives the command line that starts the command of the member. */
 async function serve(

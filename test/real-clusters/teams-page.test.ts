@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 
 test("two teams share a cluster as the manual says", async () => {
   const page = await runPage("teams.md");

@@ -3,9 +3,9 @@ import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, test } from "vitest";
 import { untilUpgraded } from "../release/members.ts";
-import { certificatesFor } from "../support/certificates.ts";
-import { TestCluster } from "../support/cluster.ts";
-import { freePortRun } from "../support/free-ports.ts";
+import { certificatesFor } from "../support/machine/certificates.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
 
 const host = "127.0.0.1";
 

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { failureLimits } from "../../src/serving/access/tokens.ts";
-import { TestCluster } from "../support/cluster.ts";
+import { TestCluster } from "../support/clusters/cluster.ts";
 import { Contract } from "../support/contract.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 test("requests are refused without a token or without its rights, the history names the token, and no log shows a secret", async () => {
   const folder = mkdtempSync(join(tmpdir(), "rollcall-tokens-"));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runPage } from "../support/manual-page.ts";
+import { runPage } from "../support/manual/manual-page.ts";
 
 test("every command of the page on traffic works, and only the weight stays changed", async () => {
   const page = await runPage("traffic.md");

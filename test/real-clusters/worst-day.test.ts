@@ -6,12 +6,12 @@
 
 import { cpSync, renameSync } from "node:fs";
 import { expect, test } from "vitest";
-import type { TestCluster } from "../support/cluster.ts";
-import type { MemberProcess } from "../support/member-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import type { TestCluster } from "../support/clusters/cluster.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 import { seedsFor } from "../support/property.ts";
 import { seededRandom } from "../support/random.ts";
-import { backUp, restore } from "../support/restore.ts";
+import { backUp, restore } from "../support/clusters/restore.ts";
 import { sessionsGoOn } from "./worst-day/bugs.ts";
 import { Day } from "./worst-day/day.ts";
 import { ttlMs } from "./worst-day/program.ts";

@@ -4,8 +4,8 @@ import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { rollcall } from "../cli/commands.ts";
-import { steadyLeader, TestCluster } from "../support/cluster.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const instances = "/v1/services/web/instances";
 

@@ -3,9 +3,9 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { expect, onTestFinished } from "vitest";
-import { EtcdClient } from "../support/etcd-client.ts";
-import { waitFor } from "../support/wait-for.ts";
-import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { EtcdClient } from "../support/clients/etcd-client.ts";
+import { waitFor } from "../support/time/wait-for.ts";
+import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 
 /** Where one member answers. */
 export interface Addresses {

@@ -12,8 +12,8 @@ import { registryLimits as limits } from "../../src/state/registry/limits.ts";
 import { aNode, bytes, put, transaction } from "../state/keyspace/keys.ts";
 import { anEnvelope } from "../state/machine/harness.ts";
 import type { RandomEntry } from "../state/machine/random-commands.ts";
-import { checked, report, tcpCheck, ttlCheck } from "../support/checks.ts";
-import { aKey, deregister, register } from "../support/commands.ts";
+import { checked, report, tcpCheck, ttlCheck } from "../support/values/checks.ts";
+import { aKey, deregister, register } from "../support/values/commands.ts";
 
 function entry(commands: readonly Command[], { passMs = 0, by = "somebody" } = {}): RandomEntry {
   return { passMs, envelopes: commands.map((command) => anEnvelope(command, { by })) };

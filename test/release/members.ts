@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { Machine } from "../../src/state/machine/machine.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import { readBackup, saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
-import type { TestCluster } from "../support/cluster.ts";
-import type { MemberProcess } from "../support/member-process.ts";
-import { waitFor } from "../support/wait-for.ts";
+import type { TestCluster } from "../support/clusters/cluster.ts";
+import type { MemberProcess } from "../support/clusters/member-process.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 /** `program`: undefined for today's release. */
 export function run(

@@ -6,8 +6,8 @@
 
 import type { Membership, NodeId } from "../../src/cluster/raft/types.ts";
 import type { WriteResponse } from "../../src/cluster/replica/writes/write-queue.ts";
-import type { VirtualTime } from "../support/virtual-time.ts";
-import { isAnythingExpiring } from "../support/expiry.ts";
+import type { VirtualTime } from "../support/time/virtual-time.ts";
+import { isAnythingExpiring } from "../support/values/expiry.ts";
 import type { Checkers } from "./checkers/checkers.ts";
 import type { Watcher } from "./clients/watcher.ts";
 import type { History } from "./clients/history.ts";

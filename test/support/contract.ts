@@ -4,7 +4,7 @@
  */
 
 import { z } from "zod";
-import type { MemberProcess } from "./member-process.ts";
+import type { MemberProcess } from "./clusters/member-process.ts";
 
 interface Operation {
   readonly responses: Readonly<

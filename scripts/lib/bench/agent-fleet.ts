@@ -2,9 +2,9 @@
 // agents run their real uplink in this process, but no checks.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
-import { aResult, aService, SimulatedAgent } from "../../../test/support/simulated-agent.ts";
-import { waitFor } from "../../../test/support/wait-for.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
+import { aResult, aService, SimulatedAgent } from "../../../test/support/clients/simulated-agent.ts";
+import { waitFor } from "../../../test/support/time/wait-for.ts";
 import { AgentWire } from "./agent-wire.ts";
 import { residentBytes, startWithGateways, sumOf, toMiB } from "./cluster.ts";
 import { cpuMsOf } from "./rounds.ts";

@@ -8,8 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import manifest from "../../../package.json" with { type: "json" };
-import { freePorts } from "../../../test/support/free-ports.ts";
-import { waitFor } from "../../../test/support/wait-for.ts";
+import { freePorts } from "../../../test/support/machine/free-ports.ts";
+import { waitFor } from "../../../test/support/time/wait-for.ts";
 import { startWithGateways } from "./cluster.ts";
 import { reportLimit } from "./verdict.ts";
 

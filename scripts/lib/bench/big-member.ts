@@ -8,9 +8,9 @@ import type { Command, Envelope } from "../../../src/state/machine/commands.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import type { StorageDone } from "../../../src/cluster/replica/ports.ts";
 import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
-import { register } from "../../../test/support/commands.ts";
-import { freePorts } from "../../../test/support/free-ports.ts";
-import { MemberProcess } from "../../../test/support/member-process.ts";
+import { register } from "../../../test/support/values/commands.ts";
+import { freePorts } from "../../../test/support/machine/free-ports.ts";
+import { MemberProcess } from "../../../test/support/clusters/member-process.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
 
 const perEntry = 500;

@@ -8,9 +8,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { setDefaultCACertificates } from "node:tls";
 import { makeCertificates } from "../../../src/cli/access/certificates.ts";
 import { grpcPortOffset } from "../../../src/protocols/nacos/grpc/server.ts";
-import { freePortRun, freePorts } from "../../../test/support/free-ports.ts";
-import { MemberProcess } from "../../../test/support/member-process.ts";
-import { waitFor } from "../../../test/support/wait-for.ts";
+import { freePortRun, freePorts } from "../../../test/support/machine/free-ports.ts";
+import { MemberProcess } from "../../../test/support/clusters/member-process.ts";
+import { waitFor } from "../../../test/support/time/wait-for.ts";
 import type { Gateway, Ports } from "./protocols/clients.ts";
 
 export class BenchCluster {

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Registry } from "../../../src/client/registry.ts";
-import { freePorts } from "../../../test/support/free-ports.ts";
+import { freePorts } from "../../../test/support/machine/free-ports.ts";
 import { BenchCluster, toMiB } from "./cluster.ts";
 import { cpuMsOf } from "./rounds.ts";
 import { reportLimit, reportWrong } from "./verdict.ts";

@@ -1,7 +1,7 @@
 // What ./scripts/bench runs.
 
 import { parseArgs } from "node:util";
-import { NeverError } from "../../../test/support/wait-for.ts";
+import { NeverError } from "../../../test/support/time/wait-for.ts";
 import { agentFleet } from "./agent-fleet.ts";
 import { agent } from "./agent.ts";
 import { baseline } from "./baseline.ts";

@@ -3,7 +3,7 @@
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
 import { payload } from "../../../src/protocols/nacos/grpc/payload.ts";
-import { withPrefix } from "../../../test/support/grpc-frame.ts";
+import { withPrefix } from "../../../test/support/clients/grpc-frame.ts";
 import {
   callHeaders,
   connectionPreface,

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { grpcPortOffset } from "../../../src/protocols/nacos/grpc/server.ts";
-import { freePortRun } from "../../../test/support/free-ports.ts";
+import { freePortRun } from "../../../test/support/machine/free-ports.ts";
 import { BenchCluster, residentBytes, toMiB } from "./cluster.ts";
 import { checkEveryMs, NacosConnection, requests } from "./nacos-connection.ts";
 import { cpuMsOf } from "./rounds.ts";

@@ -6,7 +6,7 @@
 // others send too much.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
 import { BenchCluster, metric, pin, residentBytes, sumOf, toMiB } from "./cluster.ts";
 import { Latencies } from "./latencies.ts";
 import { cpuMsOf } from "./rounds.ts";

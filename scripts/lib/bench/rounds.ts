@@ -2,7 +2,7 @@
 // the programs that use a registry do, and sends its next request when the last one has its response.
 
 import { readFileSync } from "node:fs";
-import { NeverError } from "../../../test/support/wait-for.ts";
+import { NeverError } from "../../../test/support/time/wait-for.ts";
 import { Latencies } from "./latencies.ts";
 import type { Rollcall, Work } from "./rollcall.ts";
 

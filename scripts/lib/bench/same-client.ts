@@ -8,7 +8,7 @@ import { join } from "node:path";
 import manifest from "../../../package.json" with { type: "json" };
 import { grpcPortOffset } from "../../../src/protocols/nacos/grpc/server.ts";
 import { releaseNames, releases } from "../../../test/release/releases.ts";
-import { freePortRun } from "../../../test/support/free-ports.ts";
+import { freePortRun } from "../../../test/support/machine/free-ports.ts";
 import { exitStatus } from "./verdict.ts";
 
 type Options = Readonly<Record<string, string | undefined>>;

@@ -6,8 +6,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Registry, RegistryError, type WatchEvent } from "../../../src/client/registry.ts";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
-import { waitFor } from "../../../test/support/wait-for.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
+import { waitFor } from "../../../test/support/time/wait-for.ts";
 import { BenchCluster } from "./cluster.ts";
 import { Latencies } from "./latencies.ts";
 import { reportLimit, reportWrong } from "./verdict.ts";

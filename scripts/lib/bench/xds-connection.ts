@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { discoveryRequest, discoveryResponse } from "../../../src/protocols/xds/messages.ts";
 import { typeUrls } from "../../../src/protocols/xds/resources.ts";
 import { streamPath } from "../../../src/protocols/xds/server.ts";
-import { withPrefix } from "../../../test/support/grpc-frame.ts";
+import { withPrefix } from "../../../test/support/clients/grpc-frame.ts";
 import { callHeaders, connectionPreface, frame, frameTypes, MessageFrames } from "./http2-frames.ts";
 
 export const resourceTypes = Object.values(typeUrls);

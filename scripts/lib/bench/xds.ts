@@ -2,9 +2,9 @@
 // them costs the member. Every program has a connection of its own, and acknowledges what it gets.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../../../test/support/free-ports.ts";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
-import { waitFor } from "../../../test/support/wait-for.ts";
+import { freePorts } from "../../../test/support/machine/free-ports.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
+import { waitFor } from "../../../test/support/time/wait-for.ts";
 import { BenchCluster, residentBytes } from "./cluster.ts";
 import { Latencies } from "./latencies.ts";
 import { cpuMsOf } from "./rounds.ts";

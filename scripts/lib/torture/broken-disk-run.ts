@@ -5,8 +5,8 @@
  */
 
 import { dirname } from "node:path";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
-import { waitFor } from "../../../test/support/wait-for.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
+import { waitFor } from "../../../test/support/time/wait-for.ts";
 import { contentOf, fetchFrom } from "./clients.ts";
 import { Lab } from "./lab.ts";
 import { BrokenDisk, compileShim, PowerSupply } from "./power.ts";

@@ -5,8 +5,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
-import { waitFor } from "../../../test/support/wait-for.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
+import { waitFor } from "../../../test/support/time/wait-for.ts";
 import { type WriteHistory, type Outcome, torn, type Version } from "./write-history.ts";
 
 const service = "/v1/services/torture/instances";

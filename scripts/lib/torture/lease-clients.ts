@@ -6,7 +6,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { any, fetchFrom } from "./clients.ts";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
 
 const ttlMs = 2_000;
 const renewEveryMs = 300;

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
 import { Lab } from "./lab.ts";
 import { LeaseClients } from "./lease-clients.ts";
 import { compareAtTimes, goesOn, type Run } from "./runs.ts";

@@ -1,8 +1,8 @@
 /** The power fails at one member or at all, sometimes while a member starts or receives a snapshot. */
 
 import { dirname } from "node:path";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
-import { waitFor } from "../../../test/support/wait-for.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
+import { waitFor } from "../../../test/support/time/wait-for.ts";
 import { Lab } from "./lab.ts";
 import { compileShim, PowerSupply } from "./power.ts";
 import { compareAtTimes, goesOn, pickVictim, type Run } from "./runs.ts";

@@ -1,6 +1,6 @@
 /** What all runs have in common, and the one that needs nothing else: kills. */
 
-import type { MemberProcess } from "../../../test/support/member-process.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
 import { Lab } from "./lab.ts";
 import type { Tally } from "./tally.ts";
 

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { any, type ShownInstance, versionOf } from "./clients.ts";
-import type { MemberProcess } from "../../../test/support/member-process.ts";
+import type { MemberProcess } from "../../../test/support/clusters/member-process.ts";
 
 type WatchEvent =
   | { readonly type: "snapshot"; readonly revision: number; readonly services: Services }

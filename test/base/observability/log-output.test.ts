@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { droppedLogLines, LogOutput } from "../../../src/base/observability/log-output.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 
 const line = `${"x".repeat(1_023)}\n`;
 const waitingBytesMax = 100 * line.length;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { LoginExchange } from "../../../src/serving/logins/exchange.ts";
 import { withIssuer, type WithIssuer } from "../../serving/logins/harness.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { rollcall, type Ended } from "../commands.ts";
 
 let folder: string;

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { Registry } from "../../../src/client/registry.ts";
-import { httpCheck, report, tcpCheck } from "../../support/checks.ts";
-import { aKey } from "../../support/commands.ts";
+import { httpCheck, report, tcpCheck } from "../../support/values/checks.ts";
+import { aKey } from "../../support/values/commands.ts";
 import { rollcall } from "../commands.ts";
 import { servedMember } from "../served-member.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { RollcallError } from "../../../src/base/lib/errors.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { aToken } from "../../guarantees/world.ts";
 import { rollcall } from "../commands.ts";
 import { servedMember } from "../served-member.ts";

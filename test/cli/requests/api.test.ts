@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { rollcall, type Ended } from "../commands.ts";
 import { fakeApi, nobody, type FakeAnswer } from "../fake-api.ts";
-import { restoreClock, stopClock } from "../../support/fake-clock.ts";
+import { restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
 afterEach(restoreClock);
 

@@ -16,7 +16,7 @@ import { storeEndpoints } from "../../../src/protocols/native/endpoints.ts";
 import { digestIdentity } from "../../../src/protocols/zookeeper/access-lists.ts";
 import { admin, aToken } from "../../guarantees/world.ts";
 import { serve } from "../../protocols/native/harness.ts";
-import { flags, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 import { rollcall } from "../commands.ts";
 import { entryPoint } from "../real-process.ts";
 

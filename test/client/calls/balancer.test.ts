@@ -3,8 +3,8 @@ import { Balancer, type BalancerOptions } from "../../../src/client/calls/balanc
 import type { PickRequest } from "../../../src/client/calls/policies.ts";
 import type { Target } from "../../../src/client/calls/target.ts";
 import type { Instance } from "../../../src/client/types.ts";
-import { anInstance } from "../../support/client-instance.ts";
-import { HandClock } from "../../support/hand-clock.ts";
+import { anInstance } from "../../support/clients/client-instance.ts";
+import { HandClock } from "../../support/time/hand-clock.ts";
 import { seededRandom } from "../../support/random.ts";
 
 const listed = (id: string, fields: Partial<Instance> = {}): Instance =>

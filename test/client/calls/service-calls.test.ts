@@ -6,11 +6,11 @@ import { Registry, type RegistryOptions } from "../../../src/client/registry.ts"
 import type { Attempt } from "../../../src/client/calls/attempt.ts";
 import type { ServiceRequestInit } from "../../../src/client/calls/service-calls.ts";
 import type { Service, ServiceOptions } from "../../../src/client/discovery/service.ts";
-import { startClient } from "../../support/client-registry.ts";
-import { freePortRun } from "../../support/free-ports.ts";
-import { startSilentMachine } from "../../support/silent-machine.ts";
-import { HandClock } from "../../support/hand-clock.ts";
-import { startProvider, type Provider } from "../../support/http-provider.ts";
+import { startClient } from "../../support/clients/client-registry.ts";
+import { freePortRun } from "../../support/machine/free-ports.ts";
+import { startSilentMachine } from "../../support/targets/silent-machine.ts";
+import { HandClock } from "../../support/time/hand-clock.ts";
+import { startProvider, type Provider } from "../../support/targets/http-provider.ts";
 
 /** The service `echo` with these instances, asked in turn. */
 async function start(

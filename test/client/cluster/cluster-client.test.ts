@@ -3,8 +3,8 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { RegistryError } from "../../../src/client/errors.ts";
 import { Registry } from "../../../src/client/registry.ts";
-import { startClient as start } from "../../support/client-registry.ts";
-import { HandClock } from "../../support/hand-clock.ts";
+import { startClient as start } from "../../support/clients/client-registry.ts";
+import { HandClock } from "../../support/time/hand-clock.ts";
 
 async function failure(promise: Promise<unknown>): Promise<RegistryError> {
   const error = await promise.then(

@@ -2,7 +2,7 @@ import tls from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Registry } from "../../../src/client/registry.ts";
 import { serve } from "../../protocols/native/harness.ts";
-import { certificatesFor } from "../../support/certificates.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
 
 test("connections share one TLS context, which trusts only the given CA", async () => {
   const [own, foreign] = [certificatesFor("n1").of("n1"), certificatesFor("n1").of("n1")];

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { InstanceSet, matches } from "../../../src/client/discovery/instance-set.ts";
 import type { InstanceFilter, WatchEvent } from "../../../src/client/types.ts";
-import { anInstance } from "../../support/client-instance.ts";
+import { anInstance } from "../../support/clients/client-instance.ts";
 
 const put = (id: string, revision: number): WatchEvent => ({
   type: "put",

@@ -8,9 +8,9 @@ import { Registry } from "../../../src/client/registry.ts";
 import { SavedLists } from "../../../src/client/discovery/saved-lists.ts";
 import type { Service } from "../../../src/client/discovery/service.ts";
 import { TestRegistry } from "../../../src/client/testing.ts";
-import { anInstance } from "../../support/client-instance.ts";
-import { startClient as start } from "../../support/client-registry.ts";
-import { HandClock } from "../../support/hand-clock.ts";
+import { anInstance } from "../../support/clients/client-instance.ts";
+import { startClient as start } from "../../support/clients/client-registry.ts";
+import { HandClock } from "../../support/time/hand-clock.ts";
 
 const ids = (service: Service): string => service.instances.map(({ id }) => id).join(" ");
 

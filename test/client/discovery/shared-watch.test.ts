@@ -6,8 +6,8 @@ import { accessRights } from "../../../src/base/lib/access-token.ts";
 import { Registry, type Service } from "../../../src/client/registry.ts";
 import { LoadReader, loadsMax } from "../../../src/protocols/native/watch/loads.ts";
 import { serve } from "../../protocols/native/harness.ts";
-import { startClient as start } from "../../support/client-registry.ts";
-import { HandClock } from "../../support/hand-clock.ts";
+import { startClient as start } from "../../support/clients/client-registry.ts";
+import { HandClock } from "../../support/time/hand-clock.ts";
 import { seededRandom } from "../../support/random.ts";
 
 const ids = (list: Service): string => list.instances.map(({ id }) => id).join(" ");

@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { linesOf } from "../../../src/client/discovery/watch.ts";
-import { startClient as start } from "../../support/client-registry.ts";
+import { startClient as start } from "../../support/clients/client-registry.ts";
 
 test("a watch shows each change once and in order, across members that die", async () => {
   const { fake, registry } = await start(3);

@@ -10,8 +10,8 @@ import {
 } from "../../../src/client/cluster/transport.ts";
 import { Registry, type RegistryOptions } from "../../../src/client/registry.ts";
 import { serve } from "../../protocols/native/harness.ts";
-import { startClient } from "../../support/client-registry.ts";
-import { HandClock, settle } from "../../support/hand-clock.ts";
+import { startClient } from "../../support/clients/client-registry.ts";
+import { HandClock, settle } from "../../support/time/hand-clock.ts";
 
 const web = { service: "web", id: "w1", host: "10.0.0.7", port: 8080 } as const;
 

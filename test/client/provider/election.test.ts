@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Registry } from "../../../src/client/registry.ts";
-import { startClient } from "../../support/client-registry.ts";
-import { HandClock } from "../../support/hand-clock.ts";
+import { startClient } from "../../support/clients/client-registry.ts";
+import { HandClock } from "../../support/time/hand-clock.ts";
 
 async function start() {
   const clock = new HandClock();

@@ -14,8 +14,8 @@ import type { Command } from "../../../src/state/machine/commands.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { continueAfterRestore } from "../../../src/state/machine/restore.ts";
 import type { Instance, InstanceKey } from "../../../src/state/registry/model.ts";
-import { LocalMember } from "../../support/local-member.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import { LocalMember } from "../../support/clusters/local-member.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 
 type Records = Map<string, Uint8Array>;
 

@@ -7,7 +7,7 @@ import {
   type StreamResponse,
   type Transport,
 } from "../../../src/client/cluster/transport.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 
 /** `late request`: it arrives after its sender has given up. */
 export const faults = ["outage", "lost request", "lost response", "late request", "ended token"] as const;

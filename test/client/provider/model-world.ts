@@ -14,7 +14,7 @@ import {
   type Registration,
 } from "../../../src/client/registry.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualTime } from "../../support/virtual-time.ts";
+import { VirtualTime } from "../../support/time/virtual-time.ts";
 import { ModelCluster } from "./model-cluster.ts";
 import { faults, lateMsMax, ModelNetwork } from "./model-network.ts";
 

@@ -6,8 +6,8 @@ import { RegistryError } from "../../../src/client/errors.ts";
 import type { ListeningServer } from "../../../src/client/provider/listening-server.ts";
 import type { Registration } from "../../../src/client/provider/registration.ts";
 import type { Instance } from "../../../src/client/types.ts";
-import { startClient as start } from "../../support/client-registry.ts";
-import { HandClock } from "../../support/hand-clock.ts";
+import { startClient as start } from "../../support/clients/client-registry.ts";
+import { HandClock } from "../../support/time/hand-clock.ts";
 
 function history(registration: Registration): string[] {
   const events: string[] = [];

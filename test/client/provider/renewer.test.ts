@@ -4,7 +4,7 @@ import { RegistryError } from "../../../src/client/errors.ts";
 import { Lease } from "../../../src/client/provider/lease.ts";
 import { Renewer, type Renewable } from "../../../src/client/provider/renewer.ts";
 import type { RenewalOutcome, RenewalsResponse } from "../../../src/client/types.ts";
-import { HandClock } from "../../support/hand-clock.ts";
+import { HandClock } from "../../support/time/hand-clock.ts";
 
 type Respond = (ids: readonly string[]) => RenewalOutcome[];
 

@@ -5,8 +5,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { RegistryOptions } from "../../../src/client/options.ts";
 import { Shutdown } from "../../../src/client/provider/shutdown.ts";
 import { shutdownTimes } from "../../../src/client/provider/stopping.ts";
-import { startClient } from "../../support/client-registry.ts";
-import { HandClock, settle } from "../../support/hand-clock.ts";
+import { startClient } from "../../support/clients/client-registry.ts";
+import { HandClock, settle } from "../../support/time/hand-clock.ts";
 
 class FakeProcess extends EventEmitter {
   readonly ended: string[] = [];

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ClusterClock, electionGraceMs, isClockEntryDue } from "../../../src/cluster/raft/cluster-clock.ts";
 import { defaultRaftConfig } from "../../../src/cluster/raft/config.ts";
 import { checkProperty } from "../../support/property.ts";
-import { RaftNetwork, text } from "../../support/raft-network.ts";
+import { RaftNetwork, text } from "../../support/clusters/raft-network.ts";
 
 function newClock(graceMs = 0): ClusterClock {
   return new ClusterClock({ stampMs: 5000, nowMs: 100, graceMs, stepMaxMs: 1000 });

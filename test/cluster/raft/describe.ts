@@ -3,7 +3,7 @@
 import type { Effect, RaftEvent, RaftStatus } from "../../../src/cluster/raft/io.ts";
 import type { Message } from "../../../src/cluster/raft/messages.ts";
 import type { Entry, EntryId, NodeId, Term } from "../../../src/cluster/raft/types.ts";
-import { describeEntry, describeMembership } from "../../support/raft-network.ts";
+import { describeEntry, describeMembership } from "../../support/clusters/raft-network.ts";
 
 export function describeId({ index, term }: EntryId): string {
   return `${index}@${term}`;

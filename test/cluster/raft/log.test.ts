@@ -5,7 +5,7 @@ import { entryBytes } from "../../../src/cluster/raft/entry.ts";
 import { RaftLog } from "../../../src/cluster/raft/log.ts";
 import type { Entry, Membership, Term } from "../../../src/cluster/raft/types.ts";
 import { emptyBase } from "../../../src/cluster/storage/log-base.ts";
-import { membershipOf, text } from "../../support/raft-network.ts";
+import { membershipOf, text } from "../../support/clusters/raft-network.ts";
 
 /** No bound on the bytes of a page. */
 const everyByte = Number.MAX_SAFE_INTEGER;

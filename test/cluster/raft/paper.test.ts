@@ -11,7 +11,7 @@ import type {
   VoteReply,
 } from "../../../src/cluster/raft/messages.ts";
 import type { Entry, NodeId, Term } from "../../../src/cluster/raft/types.ts";
-import { RaftNetwork, text } from "../../support/raft-network.ts";
+import { RaftNetwork, text } from "../../support/clusters/raft-network.ts";
 
 const stranger = { from: "n2", to: "n1" } as const;
 

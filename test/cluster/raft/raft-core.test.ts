@@ -13,7 +13,13 @@ import type { Message } from "../../../src/cluster/raft/messages.ts";
 import { RaftCore } from "../../../src/cluster/raft/raft-core.ts";
 import type { Entry, MembershipEntry, NodeId } from "../../../src/cluster/raft/types.ts";
 import { checkProperty } from "../../support/property.ts";
-import { incarnationOf, membershipOf, RaftNetwork, testConfig, text } from "../../support/raft-network.ts";
+import {
+  incarnationOf,
+  membershipOf,
+  RaftNetwork,
+  testConfig,
+  text,
+} from "../../support/clusters/raft-network.ts";
 
 function newCluster(config: Partial<RaftConfig>, ...ids: NodeId[]): RaftNetwork {
   const network = new RaftNetwork({ config, afterStep: ({ core }) => checkInvariants(core) });

@@ -1,7 +1,7 @@
 /** A follower tells a leader that has lost committed entries of its own term from one whose messages are only late. */
 
 import { expect, test } from "vitest";
-import { RaftNetwork, text } from "../../support/raft-network.ts";
+import { RaftNetwork, text } from "../../support/clusters/raft-network.ts";
 
 const fromLeader = { from: "n2", to: "n1", term: 2 } as const;
 

@@ -24,8 +24,14 @@ import { checkInvariants } from "../../../src/cluster/raft/invariants.ts";
 import type { Message } from "../../../src/cluster/raft/messages.ts";
 import type { Entry, NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Interpreter } from "../../support/golden.ts";
-import { describeEntry, incarnationOf, membershipOf, RaftNetwork, text } from "../../support/raft-network.ts";
-import type { TestMember } from "../../support/raft-network.ts";
+import {
+  describeEntry,
+  incarnationOf,
+  membershipOf,
+  RaftNetwork,
+  text,
+} from "../../support/clusters/raft-network.ts";
+import type { TestMember } from "../../support/clusters/raft-network.ts";
 import { describeEffect, describeStatus } from "./describe.ts";
 
 export function newInterpreter(): Interpreter {

@@ -12,7 +12,7 @@ import {
   readMessage,
 } from "../../../src/cluster/raft/wire.ts";
 import { checkProperty } from "../../support/property.ts";
-import { membershipOf } from "../../support/raft-network.ts";
+import { membershipOf } from "../../support/clusters/raft-network.ts";
 
 const number = fc.nat(Number.MAX_SAFE_INTEGER);
 const positive = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });

@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import type { RollcallError } from "../../../src/base/lib/errors.ts";
 import type { WriteResponse } from "../../../src/cluster/replica/writes/write-queue.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 const eio = { kind: "failed", message: "syncing the log failed: EIO" } as const;
 const parts = ["failure", "snapshotFailure"] as const;

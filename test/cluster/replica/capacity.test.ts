@@ -3,9 +3,9 @@
 import { beforeEach, expect, test } from "vitest";
 import type { Command } from "../../../src/state/machine/commands.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 /** Of an instance without tags and metadata. */
 const instanceBytes = 1024;

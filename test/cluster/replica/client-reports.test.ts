@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 test("the listeners of a restarted member are not known for 15 s, because they may still be reconnecting", async () => {
   const cluster = new VirtualCluster({ members: 3, random: seededRandom(7) });

@@ -9,11 +9,11 @@ import { Expiry } from "../../../src/cluster/replica/expiry/expiry.ts";
 import type { OwnTrouble } from "../../../src/cluster/replica/expiry/own-trouble.ts";
 import { Proposals } from "../../../src/cluster/replica/writes/proposals.ts";
 import { ExpiryView } from "../../../src/state/machine/expiry-view.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { replicaOptions } from "../../support/replica-options.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
-import { VirtualProcess, VirtualTime } from "../../support/virtual-time.ts";
+import { replicaOptions } from "../../support/clusters/replica-options.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
+import { VirtualProcess, VirtualTime } from "../../support/time/virtual-time.ts";
 
 /** A leader's expiry at this cluster time, with an instance that expires at 1,000. */
 function leaderAt(clusterTime: number) {

@@ -11,7 +11,7 @@ import { Random } from "../../simulation/random.ts";
 import type { Simulation } from "../../simulation/simulation.ts";
 import type { SimMember } from "../../simulation/world/member.ts";
 import { isMissing, put, transaction } from "../../state/keyspace/keys.ts";
-import { deregister, register } from "../../support/commands.ts";
+import { deregister, register } from "../../support/values/commands.ts";
 import { seedsFor } from "../../support/property.ts";
 
 /** Enough for two elections with a split vote each. */

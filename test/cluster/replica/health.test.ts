@@ -3,10 +3,10 @@
 import { beforeEach, expect, test } from "vitest";
 import type { Checkpoint } from "../../../src/cluster/replica/ports.ts";
 import { defaultReplicaSettings } from "../../../src/cluster/replica/settings.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 const settings = { diskSoftBytes: 1_000, diskReserveBytes: 100, hashEveryEntries: 8 };
 

@@ -8,9 +8,9 @@ import type { Trouble } from "../../../src/state/registry/commands.ts";
 import { statusOf, type ServiceSettings } from "../../../src/state/registry/model.ts";
 import { bytes, put, transaction } from "../../state/keyspace/keys.ts";
 import { anEnvelope, Harness } from "../../state/machine/harness.ts";
-import { checked, report, tcpCheck, ttlCheck } from "../../support/checks.ts";
-import { aDeclaration, aKey, deregister, register } from "../../support/commands.ts";
-import { expireAt } from "../../support/expiry.ts";
+import { checked, report, tcpCheck, ttlCheck } from "../../support/values/checks.ts";
+import { aDeclaration, aKey, deregister, register } from "../../support/values/commands.ts";
+import { expireAt } from "../../support/values/expiry.ts";
 
 const ttlMs = 10_000;
 

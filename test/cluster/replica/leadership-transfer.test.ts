@@ -3,7 +3,7 @@
 import { beforeEach, expect, test } from "vitest";
 import type { RollcallError } from "../../../src/base/lib/errors.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 let cluster: VirtualCluster;
 let leader: string;

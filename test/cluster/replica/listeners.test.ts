@@ -1,9 +1,9 @@
 /** Code that runs on a committed change, outside the state machine. */
 
 import { expect, test } from "vitest";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 const fault = new Error("odd metadata");
 

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import type { RaftDriver } from "../../../src/cluster/replica/driver/raft-driver.ts";
 import { Measurements } from "../../../src/cluster/replica/leadership/measurements.ts";
 import type { LogStore } from "../../../src/cluster/replica/ports.ts";
-import { replicaOptions } from "../../support/replica-options.ts";
-import { VirtualProcess, VirtualTime } from "../../support/virtual-time.ts";
+import { replicaOptions } from "../../support/clusters/replica-options.ts";
+import { VirtualProcess, VirtualTime } from "../../support/time/virtual-time.ts";
 
 /** Of a member that should have a turn every 50 ms. */
 function bench(hasMoreToApply = false) {

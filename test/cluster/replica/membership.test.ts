@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import type { RollcallError } from "../../../src/base/lib/errors.ts";
 import type { MembershipChange } from "../../../src/cluster/raft/io.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 function aCluster(members = 3): { cluster: VirtualCluster; leader: string; followers: string[] } {
   const cluster = new VirtualCluster({ members, random: seededRandom(7) });

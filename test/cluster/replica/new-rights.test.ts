@@ -7,9 +7,9 @@ import { parseGrants } from "../../../src/base/lib/access-token.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
 import type { Command } from "../../../src/state/machine/commands.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 const grants = parseGrants({ read: ["services", "keys"] })!;
 const widen: Command = { kind: "changeToken", name: "job", grants, lifetime: null, endsPrevious: false };

@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import { encode } from "../../../src/base/lib/message-pack.ts";
 import { UnknownCommandError } from "../../../src/state/machine/command-codec.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
 
 test.each([

@@ -9,8 +9,8 @@ import { OwnAddresses } from "../../../src/cluster/replica/members/own-addresses
 import type { RaftDriver } from "../../../src/cluster/replica/driver/raft-driver.ts";
 import { silentObserver } from "../../../src/cluster/replica/observer.ts";
 import { defaultReplicaSettings } from "../../../src/cluster/replica/settings.ts";
-import { replicaOptions } from "../../support/replica-options.ts";
-import { VirtualProcess, VirtualTime } from "../../support/virtual-time.ts";
+import { replicaOptions } from "../../support/clusters/replica-options.ts";
+import { VirtualProcess, VirtualTime } from "../../support/time/virtual-time.ts";
 
 const self = { id: "n1", incarnation: "i1", peerUrl: "http://new:1", clientUrl: "http://new:2" };
 const elsewhere = { ...self, peerUrl: "http://old:1" };

@@ -9,8 +9,8 @@ import type {
   StorageDone,
   StorageFailure,
 } from "../../../src/cluster/replica/ports.ts";
-import { replicaOptions } from "../../support/replica-options.ts";
-import { VirtualProcess, VirtualTime } from "../../support/virtual-time.ts";
+import { replicaOptions } from "../../support/clusters/replica-options.ts";
+import { VirtualProcess, VirtualTime } from "../../support/time/virtual-time.ts";
 
 function bench() {
   const time = new VirtualTime();

@@ -4,9 +4,9 @@ import type { ReadOptions, RenewalResult } from "../../../src/cluster/replica/re
 import type { RollcallError } from "../../../src/base/lib/errors.ts";
 import type { Patch } from "../../../src/state/registry/commands.ts";
 import type { WriteResponse } from "../../../src/cluster/replica/writes/write-queue.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster, type VirtualClusterOptions } from "../../support/virtual-cluster.ts";
+import { VirtualCluster, type VirtualClusterOptions } from "../../support/clusters/virtual-cluster.ts";
 
 let cluster: VirtualCluster;
 

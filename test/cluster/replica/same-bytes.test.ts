@@ -5,10 +5,10 @@ import { encodeCommands } from "../../../src/state/machine/command-codec.ts";
 import type { Command } from "../../../src/state/machine/commands.ts";
 import type { WriteResponse } from "../../../src/cluster/replica/writes/write-queue.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
-import { checked, tcpCheck } from "../../support/checks.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { checked, tcpCheck } from "../../support/values/checks.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 const hugePort = Number("80808080808080808080");
 

@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import { versionBefore } from "../../../src/state/common/versions.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 function aCluster(commandVersions = {}) {
   const cluster = new VirtualCluster({ members: 3, random: seededRandom(11), commandVersions });

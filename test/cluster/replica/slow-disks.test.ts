@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { aKey, register } from "../../support/commands.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 test("among many renewals on slow disks, none waits for an earlier commit (long)", () => {
   const syncMs = 2_000;

@@ -2,9 +2,9 @@
 // snapshot and loaded nothing yet.
 
 import { beforeEach, expect, test } from "vitest";
-import { deregister, register } from "../../support/commands.ts";
+import { deregister, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 const before = 5;
 const after = 100;

@@ -16,10 +16,10 @@ import { numberKey } from "../../../src/state/common/records.ts";
 import { eventLimits } from "../../../src/state/machine/events.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import type { Entry } from "../../../src/cluster/raft/types.ts";
-import { register } from "../../support/commands.ts";
-import { replicaOptions } from "../../support/replica-options.ts";
+import { register } from "../../support/values/commands.ts";
+import { replicaOptions } from "../../support/clusters/replica-options.ts";
 import { emptyBase } from "../../../src/cluster/storage/log-base.ts";
-import { VirtualProcess, VirtualTime } from "../../support/virtual-time.ts";
+import { VirtualProcess, VirtualTime } from "../../support/time/virtual-time.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
 
 function bench() {

@@ -9,8 +9,8 @@ import {
   unencodedKeptInReplay,
 } from "../../../src/cluster/replica/leadership/state-hashes.ts";
 import type { Checkpoint } from "../../../src/cluster/replica/ports.ts";
-import { replicaOptions } from "../../support/replica-options.ts";
-import { VirtualProcess, VirtualTime } from "../../support/virtual-time.ts";
+import { replicaOptions } from "../../support/clusters/replica-options.ts";
+import { VirtualProcess, VirtualTime } from "../../support/time/virtual-time.ts";
 
 const at = (...pairs: readonly (readonly [number, string])[]): Checkpoint[] =>
   pairs.map(([index, hash]) => ({ index, hash }));

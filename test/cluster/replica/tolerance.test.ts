@@ -5,7 +5,7 @@
 
 import { expect, test } from "vitest";
 import { canStop, failuresTolerated, type Weakness } from "../../../src/api/diagnosis/tolerance.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { productionWorld } from "../../simulation/production-world.ts";
 import { Random } from "../../simulation/random.ts";
 import type { Simulation } from "../../simulation/simulation.ts";

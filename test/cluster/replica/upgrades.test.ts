@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import type { WriteResponse } from "../../../src/cluster/replica/writes/write-queue.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
-import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
 
 const newCommand = { kind: "removeService", namespace: "default", service: "old" } as const;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { encodeCommands } from "../../../src/state/machine/command-codec.ts";
 import type { Command } from "../../../src/state/machine/commands.ts";
 import { WriteQueue, type PendingWrite } from "../../../src/cluster/replica/writes/write-queue.ts";
-import { deregister, register, renewOne } from "../../support/commands.ts";
+import { deregister, register, renewOne } from "../../support/values/commands.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
 
 const limits = {

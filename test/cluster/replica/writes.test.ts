@@ -17,10 +17,10 @@ import { SentBatches } from "../../../src/cluster/replica/writes/sent-batches.ts
 import { labelIn } from "../../../src/state/machine/batch-label.ts";
 import type { WriteResponse } from "../../../src/cluster/replica/writes/write-queue.ts";
 import { Writes } from "../../../src/cluster/replica/writes/writes.ts";
-import { deregister, register, renewOne } from "../../support/commands.ts";
+import { deregister, register, renewOne } from "../../support/values/commands.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
-import { replicaOptions } from "../../support/replica-options.ts";
-import { VirtualProcess, VirtualTime } from "../../support/virtual-time.ts";
+import { replicaOptions } from "../../support/clusters/replica-options.ts";
+import { VirtualProcess, VirtualTime } from "../../support/time/virtual-time.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
 
 let processes = 0;

@@ -10,7 +10,7 @@ import { commandVersion } from "../../../src/state/common/versions.ts";
 import { listClockKey } from "../../../src/state/keyspace/list-clock-key.ts";
 import { keyRoots } from "../../../src/state/keyspace/model.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 
 /** One instance, one key of a user and one of a gateway, all written at 5,000 ms. */
 function aBackup(times: Pick<BackupHeader, "savedAtMs" | "staleMs">): Buffer {

@@ -9,7 +9,7 @@ import { type MemberStores, openStorage, type Storage } from "../../../src/clust
 import { run } from "../../../src/cluster/storage/steps.ts";
 import { seededRandom } from "../../support/random.ts";
 import { anEntry, baseAt, entriesFrom, Machine, memoryOf } from "./machine.ts";
-import { recordOf } from "../../support/records.ts";
+import { recordOf } from "../../support/values/records.ts";
 
 const seed = Number(process.env["SEED"] ?? 4_711);
 const random = seededRandom(seed);

@@ -11,7 +11,7 @@ import { type MemberStores, openStorage, type Storage } from "../../../src/clust
 import { run, type DiskSteps } from "../../../src/cluster/storage/steps.ts";
 import { Random } from "../../simulation/random.ts";
 import { baseAt, entriesFrom, Machine, membership, smallLimits, withFiles } from "./machine.ts";
-import { numberIn, recordOf } from "../../support/records.ts";
+import { numberIn, recordOf } from "../../support/values/records.ts";
 
 /** What a member must find after a restart. */
 interface Memory {

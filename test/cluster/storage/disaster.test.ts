@@ -16,10 +16,10 @@ import { createCluster, restoreSeed } from "../../../src/cluster/storage/disaste
 import { openMemberStorage, type OpenedStorage } from "../../../src/cluster/storage/open-member.ts";
 import { StorageRefusal } from "../../../src/cluster/storage/refusal.ts";
 import { mostKnowing, readSurvivor } from "../../../src/cluster/storage/disaster/survivors.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
 import { membership } from "./machine.ts";
-import { restoring } from "../../support/records.ts";
+import { restoring } from "../../support/values/records.ts";
 
 let root = "";
 const member = { id: "m1", peerUrl: "http://peer", clientUrl: "http://client" };

@@ -13,9 +13,9 @@ import type { StateRecord } from "../../../src/state/common/record-format.ts";
 import { freeBytesIn, NodeDiskVolume } from "../../../src/cluster/storage/disk/disk-space.ts";
 import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
 import { needsMounts } from "../../support/needs.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { anEntry, baseAt, membership } from "./machine.ts";
-import { changesOf, contentsOf, recordOf } from "../../support/records.ts";
+import { changesOf, contentsOf, recordOf } from "../../support/values/records.ts";
 
 const root = fs.mkdtempSync(join(tmpdir(), "rollcall-full-"));
 const dir = join(root, "data");

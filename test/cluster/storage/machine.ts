@@ -22,8 +22,8 @@ import { SimRecordStores } from "../../simulation/world/record-stores.ts";
 import type { StateRecord } from "../../../src/state/common/record-format.ts";
 import type { StateChanges } from "../../../src/state/common/records.ts";
 import { summaryKey } from "../../../src/cluster/storage/snapshot/summary.ts";
-import { changesOf } from "../../support/records.ts";
-import { VirtualTime } from "../../support/virtual-time.ts";
+import { changesOf } from "../../support/values/records.ts";
+import { VirtualTime } from "../../support/time/virtual-time.ts";
 
 export const membership: Membership = {
   voters: ["n1", "n2", "n3"],

@@ -20,9 +20,9 @@ import { storageFormat } from "../../../src/cluster/storage/identity.ts";
 import { StorageRefusal } from "../../../src/cluster/storage/refusal.ts";
 import { collectGarbage } from "../../../src/cluster/runtime/memory.ts";
 import { seededRandom } from "../../support/random.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { anEntry, baseAt, entriesFrom, membership, plainEntry } from "./machine.ts";
-import { changesOf, contentsOf as recordsOf, recordOf, recordsIn } from "../../support/records.ts";
+import { changesOf, contentsOf as recordsOf, recordOf, recordsIn } from "../../support/values/records.ts";
 
 let dir = "";
 

@@ -13,7 +13,7 @@ import { labelEnvelope } from "../../../src/state/machine/batch-label.ts";
 import { encodeCommands } from "../../../src/state/machine/command-codec.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { folderWith } from "../../agent/folder.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { rollcall } from "../../cli/commands.ts";
 import { needsMounts } from "../../support/needs.ts";
 import { membership } from "./machine.ts";

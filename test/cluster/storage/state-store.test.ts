@@ -10,7 +10,7 @@ import type {
 } from "../../../src/cluster/replica/ports.ts";
 import type { LogBase } from "../../../src/cluster/raft/types.ts";
 import { baseAt, Machine } from "./machine.ts";
-import { contentsOf, recordOf } from "../../support/records.ts";
+import { contentsOf, recordOf } from "../../support/values/records.ts";
 import type { StateRecord } from "../../../src/state/common/record-format.ts";
 
 const someRecords: readonly StateRecord[] = [

@@ -15,7 +15,7 @@ import {
   smallLimits,
   withFiles,
 } from "./machine.ts";
-import { recordOf } from "../../support/records.ts";
+import { recordOf } from "../../support/values/records.ts";
 
 function storesOf(storage: Storage): MemberStores {
   return must(storage.stores, "the member belongs to a cluster");

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { expect, test } from "vitest";
 import { encodeFrame } from "../../../src/cluster/transport/wire/frames.ts";
 import { messageFrame } from "../../../src/cluster/transport/wire/stream-frames.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
 import { startChild } from "./child.ts";
 import { eventually } from "./eventually.ts";
 import { append, appendIndexes, areConnected, heartbeat, introduce, rounds, startPeer } from "./peers.ts";

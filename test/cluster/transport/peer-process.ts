@@ -6,7 +6,7 @@ import { silentLogger } from "../../../src/base/observability/logger.ts";
 import type { Member } from "../../../src/cluster/raft/types.ts";
 import { HttpPeerNetwork } from "../../../src/cluster/transport/http-peer-network.ts";
 import type { TransportLimits } from "../../../src/cluster/transport/limits.ts";
-import { freePortRun } from "../../support/free-ports.ts";
+import { freePortRun } from "../../support/machine/free-ports.ts";
 
 export interface PeerProcessSettings {
   readonly id: string;

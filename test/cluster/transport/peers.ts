@@ -17,7 +17,7 @@ import {
   type PeerNetworkOptions,
 } from "../../../src/cluster/transport/http-peer-network.ts";
 import type { TransportLimits } from "../../../src/cluster/transport/limits.ts";
-import { freePortRun } from "../../support/free-ports.ts";
+import { freePortRun } from "../../support/machine/free-ports.ts";
 
 export const clusterId = "9f3a5c1e00000000";
 

@@ -7,8 +7,8 @@ import { connect, createServer, type AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { ProbeFailure } from "../../../src/cluster/replica/ports.ts";
 import { StreamOrigins } from "../../../src/cluster/transport/stream-origins.ts";
-import { certificatesFor } from "../../support/certificates.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { areConnected, introduce, startPeer, type PeerSettings, type TestPeer } from "./peers.ts";
 
 function probe(from: TestPeer, to: TestPeer): Promise<ProbeFailure | null> {

@@ -12,7 +12,7 @@ import {
   encodeResponse,
   encodeRequest,
 } from "../../../src/cluster/transport/wire/request-wire.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
 import { startChild } from "./child.ts";
 import { eventually } from "./eventually.ts";
 import { ask, introduce, startPeer, type TestPeer } from "./peers.ts";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { Member } from "../../../src/cluster/raft/types.ts";
 import type { StorageFailure } from "../../../src/cluster/replica/ports.ts";
 import { encodeFrame } from "../../../src/cluster/transport/wire/frames.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
 import { seededRandom } from "../../support/random.ts";
 import { eventually } from "./eventually.ts";
 import { introduce, snapshotMeta, startPeer, type PeerSettings, type TestPeer } from "./peers.ts";

@@ -2,8 +2,8 @@ import { request } from "node:https";
 import { connect } from "node:net";
 import { expect, test } from "vitest";
 import type { TlsCredentials } from "../../../src/base/lib/tls-credentials.ts";
-import { certificatesFor } from "../../support/certificates.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { areConnected, introduce, startPeer } from "./peers.ts";
 
 /** The status of an answer from the peer port, or the code of the error. */

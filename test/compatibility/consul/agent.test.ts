@@ -6,10 +6,10 @@ import { rmSync } from "node:fs";
 import { promisify } from "node:util";
 import { expect, test, vi } from "vitest";
 import { folderWith, writeFiles } from "../../agent/folder.ts";
-import { CheckTargets } from "../../support/check-targets.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { CheckTargets } from "../../support/targets/check-targets.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
 import { needs } from "../../support/needs.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
 import { startConsul, startRollcall } from "./side-by-side.ts";
 
 type Json = Record<string, unknown>;

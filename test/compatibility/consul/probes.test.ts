@@ -1,10 +1,10 @@
 /** Consul and Rollcall probe the same odd servers, and must give each the same status. */
 
 import { expect, test } from "vitest";
-import { certificatesFor } from "../../support/certificates.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
 import { needsSecondLoopback } from "../../support/needs.ts";
-import { oddTargets, targetsOnSecondLoopback } from "../../support/odd-targets.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { oddTargets, targetsOnSecondLoopback } from "../../support/targets/odd-targets.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { startServers } from "../clients.ts";
 import { startConsul } from "../links/servers.ts";
 

@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { steadyLeader, TestCluster } from "../../support/cluster.ts";
-import { freePorts } from "../../support/free-ports.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { steadyLeader, TestCluster } from "../../support/clusters/cluster.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { machines, type Request } from "./random-requests.ts";
 
 /** The URL that the clients of each machine use. */

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../support/free-ports.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
 import { needs } from "../../support/needs.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { build, comeAndGo, startServers } from "../clients.ts";
 
 test("Node's resolver", async (context) => {

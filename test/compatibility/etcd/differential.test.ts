@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { EtcdClient, EtcdError, type Asked } from "../../support/etcd-client.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { EtcdClient, EtcdError, type Asked } from "../../support/clients/etcd-client.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
 import { needs } from "../../support/needs.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { startServers } from "../clients.ts";
-import { requests } from "../../support/etcd-requests.ts";
+import { requests } from "../../support/clients/etcd-requests.ts";
 
 const runs = Number(process.env["RUNS"] ?? 300);
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { needs } from "../../support/needs.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
 import { build, comeAndGo, startAs, startServers, tokensFor } from "../clients.ts";
 
 const tokens = tokensFor("keys:compatibility/", "services:go", "keys:greet", "keys:election/", "keys:lock/");

@@ -3,10 +3,10 @@
 import fc from "fast-check";
 import { expect, test, type TestContext } from "vitest";
 import { idOf, postedInstance, type PostedInstance } from "../../protocols/eureka/instances.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
 import { checkAsyncProperty } from "../../support/property.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { build, startServers } from "../clients.ts";
 
 const runs = Number(process.env["RUNS"] ?? 100);

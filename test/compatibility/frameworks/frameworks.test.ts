@@ -4,8 +4,8 @@
  */
 
 import { expect, test } from "vitest";
-import type { ShellProcess } from "../../support/shell-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import type { ShellProcess } from "../../support/machine/shell-process.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import {
   build,
   killMemberWithoutHolds,

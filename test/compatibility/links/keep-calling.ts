@@ -7,9 +7,9 @@
  */
 
 import { expect, onTestFinished } from "vitest";
-import { compileCache } from "../../support/member-process.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { compileCache } from "../../support/clusters/member-process.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { startAs, type Servers } from "../clients.ts";
 
 type Role = "provider" | "consumer";

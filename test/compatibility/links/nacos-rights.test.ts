@@ -9,7 +9,7 @@ import { defaultSettings } from "../../../src/links/settings.ts";
 import { survey } from "../../../src/links/survey.ts";
 import { linkContext, startLink, statusOf } from "../../links/in-process.ts";
 import { expectSoon, NacosAt, standIn } from "../../links/nacos-round-trip.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
 import { needsAddressIn } from "../../support/needs.ts";
 
 test("a link works as a user of one namespace, and names each permission that the user lacks", async (context) => {

@@ -12,7 +12,7 @@ import {
   expectSoon,
 } from "../../links/nacos-round-trip.ts";
 import { needsAddressIn } from "../../support/needs.ts";
-import { pollFor } from "../../support/running-time.ts";
+import { pollFor } from "../../support/time/running-time.ts";
 import { build, startServers } from "../clients.ts";
 import { keepCalling } from "./keep-calling.ts";
 import { temporaryFolder } from "./servers.ts";

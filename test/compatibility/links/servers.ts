@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, type TestContext } from "vitest";
 import type { OldRegistry } from "../../links/move.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
 import { needs } from "../../support/needs.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
-import { ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
+import { ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 import { build } from "../clients.ts";
 
 export function temporaryFolder(): string {

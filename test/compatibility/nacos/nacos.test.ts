@@ -3,12 +3,12 @@ import { expect, test } from "vitest";
 import { nacosRoutes } from "../../../src/protocols/nacos/http/routes.ts";
 import { grpcPortOffset, nacosServer } from "../../../src/protocols/nacos/grpc/server.ts";
 import { serve } from "../../protocols/native/harness.ts";
-import { certificatesFor } from "../../support/certificates.ts";
-import { TestCluster } from "../../support/cluster.ts";
-import { freePortRun, freePorts } from "../../support/free-ports.ts";
-import type { MemberProcess } from "../../support/member-process.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
+import { TestCluster } from "../../support/clusters/cluster.ts";
+import { freePortRun, freePorts } from "../../support/machine/free-ports.ts";
+import type { MemberProcess } from "../../support/clusters/member-process.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { build, comeAndGo, startAs, startServers, tokenFlags, tokensFor, type Tokens } from "../clients.ts";
 
 test("Nacos' client for Go 2.3.2", async (context) => {

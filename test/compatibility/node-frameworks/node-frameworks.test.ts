@@ -4,8 +4,8 @@ import { execFileSync } from "node:child_process";
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test, type TestContext } from "vitest";
-import { exampleWith, startGreeter, expectStopWithoutFailedCall } from "../../support/client-page.ts";
-import { appWithPackedClient } from "../../support/packed-client.ts";
+import { exampleWith, startGreeter, expectStopWithoutFailedCall } from "../../support/manual/client-page.ts";
+import { appWithPackedClient } from "../../support/clients/packed-client.ts";
 import { build } from "../clients.ts";
 
 /** Returns the command that starts the program. */

@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { needs } from "../../support/needs.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
 import { build, startServers, type Servers } from "../clients.ts";
 import { suites } from "./table.ts";
 

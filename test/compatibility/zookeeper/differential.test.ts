@@ -7,10 +7,10 @@ import fc from "fast-check";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
 import type { JuteReader, JuteWriter } from "../../../src/base/lib/jute.ts";
 import { operations } from "../../../src/protocols/zookeeper/operations.ts";
-import { freePorts } from "../../support/free-ports.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
-import { waitFor } from "../../support/wait-for.ts";
-import { writeCreate, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
+import { writeCreate, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 import { build, startServers } from "../clients.ts";
 
 const runs = Number(process.env["RUNS"] ?? 300);

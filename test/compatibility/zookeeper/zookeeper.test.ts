@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ShellProcess } from "../../support/shell-process.ts";
+import type { ShellProcess } from "../../support/machine/shell-process.ts";
 import { build, comeAndGo, startAs, startServers, tokensFor } from "../clients.ts";
 
 const tokens = {

@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { onTestFinished } from "vitest";
 import * as of from "../../../src/protocols/etcd/messages.ts";
 import type { Message, Sendable } from "../../../src/serving/listeners/grpc/protobuf.ts";
-import { EtcdClient, EtcdError } from "../../support/etcd-client.ts";
+import { EtcdClient, EtcdError } from "../../support/clients/etcd-client.ts";
 import { host, type Driver, type Endpoint } from "../driver.ts";
 import { grpcRefusal, httpRefusal, StatusError } from "../refusal.ts";
 

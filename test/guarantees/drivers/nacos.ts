@@ -2,7 +2,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { gunzipSync } from "node:zlib";
 import { onTestFinished } from "vitest";
-import { NacosClient, type Fields } from "../../support/nacos-client.ts";
+import { NacosClient, type Fields } from "../../support/clients/nacos-client.ts";
 import { host, type Driver, type Endpoint, type MemberView, type Subscriber } from "../driver.ts";
 import { httpRefusal, StatusError } from "../refusal.ts";
 

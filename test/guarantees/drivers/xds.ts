@@ -1,4 +1,4 @@
-import { XdsClient, type Answer } from "../../support/xds-client.ts";
+import { XdsClient, type Answer } from "../../support/clients/xds-client.ts";
 import type { Driver, Endpoint, Subscriber } from "../driver.ts";
 import { noKeys, noMembers, onlyReads } from "../driver-parts.ts";
 import { grpcRefusal } from "../refusal.ts";

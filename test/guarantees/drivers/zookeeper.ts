@@ -3,7 +3,7 @@
 import { createConnection } from "node:net";
 import { text } from "node:stream/consumers";
 import { onTestFinished } from "vitest";
-import { flags, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 import { host, type Driver, type Endpoint, type MemberView } from "../driver.ts";
 import type { Refusal } from "../refusal.ts";
 

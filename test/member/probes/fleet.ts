@@ -8,9 +8,9 @@ import type { ProbeCheck } from "../../../src/state/registry/checks.ts";
 import type { ClusterPicture, RegistryMember } from "../../../src/cluster/replica/registry-member.ts";
 import { refusals } from "../../../src/state/registry/silence.ts";
 import { anEnvelope } from "../../state/machine/harness.ts";
-import { checked } from "../../support/checks.ts";
-import { LocalMember } from "../../support/local-member.ts";
-import { VirtualTime } from "../../support/virtual-time.ts";
+import { checked } from "../../support/values/checks.ts";
+import { LocalMember } from "../../support/clusters/local-member.ts";
+import { VirtualTime } from "../../support/time/virtual-time.ts";
 
 /** `noRoute`: silence that is known at once. */
 export type Outcome = Observation["outcome"] | "refused" | "noRoute";

@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import type { TcpCheck } from "../../../src/state/registry/checks.ts";
 import { statusOf } from "../../../src/state/registry/model.ts";
-import { tcpCheck } from "../../support/checks.ts";
-import { LocalMember } from "../../support/local-member.ts";
+import { tcpCheck } from "../../support/values/checks.ts";
+import { LocalMember } from "../../support/clusters/local-member.ts";
 import { Fleet } from "./fleet.ts";
 
 interface Shape {

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
-import { tcpCheck } from "../../support/checks.ts";
-import { deregister } from "../../support/commands.ts";
+import { tcpCheck } from "../../support/values/checks.ts";
+import { deregister } from "../../support/values/commands.ts";
 import { Fleet, type Outcome } from "./fleet.ts";
 
 async function removedAfter(outcome: Outcome): Promise<Fleet> {

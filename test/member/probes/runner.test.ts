@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import type { TcpCheck } from "../../../src/state/registry/checks.ts";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import { statusOf } from "../../../src/state/registry/model.ts";
-import { LocalMember } from "../../support/local-member.ts";
-import { tcpCheck } from "../../support/checks.ts";
-import { aKey } from "../../support/commands.ts";
+import { LocalMember } from "../../support/clusters/local-member.ts";
+import { tcpCheck } from "../../support/values/checks.ts";
+import { aKey } from "../../support/values/commands.ts";
 import { Fleet } from "./fleet.ts";
 
 function idsOf(count: number, prefix = "i"): string[] {

@@ -11,7 +11,7 @@
 import { tickMs } from "../../../src/member/probes/runner.ts";
 import { isFailing, type TcpCheck } from "../../../src/state/registry/checks.ts";
 import { Random } from "../../simulation/random.ts";
-import { checked, tcpCheck } from "../../support/checks.ts";
+import { checked, tcpCheck } from "../../support/values/checks.ts";
 import { Fleet, type Outcome } from "./fleet.ts";
 
 const durationMs = 300_000;

@@ -10,11 +10,11 @@ import type { Register } from "../../../src/state/registry/commands.ts";
 import { statusOf, type Instance } from "../../../src/state/registry/model.ts";
 import type { Caller } from "../../../src/serving/contract.ts";
 import { commandVersion, ruleVersions, versionBefore } from "../../../src/state/common/versions.ts";
-import { checked, httpCheck, tcpCheck, ttlCheck } from "../../support/checks.ts";
-import { aKey, register } from "../../support/commands.ts";
-import { settle } from "../../support/hand-clock.ts";
-import { localCore } from "../../support/local-core.ts";
-import type { LocalMember } from "../../support/local-member.ts";
+import { checked, httpCheck, tcpCheck, ttlCheck } from "../../support/values/checks.ts";
+import { aKey, register } from "../../support/values/commands.ts";
+import { settle } from "../../support/time/hand-clock.ts";
+import { localCore } from "../../support/clusters/local-core.ts";
+import type { LocalMember } from "../../support/clusters/local-member.ts";
 
 function earlierCluster(): { readonly member: LocalMember; readonly own: Caller } {
   const { core, member } = localCore();

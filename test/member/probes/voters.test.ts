@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { Voters } from "../../../src/member/probes/voters.ts";
-import { LocalMember } from "../../support/local-member.ts";
+import { LocalMember } from "../../support/clusters/local-member.ts";
 
 test.each([
   { applied: { n1: 9, n2: 9, n3: 1 }, forMs: 6_000, probing: ["n1", "n2"] },

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { InstanceFeed } from "../../../src/protocols/common/instance-feed.ts";
-import { register } from "../../support/commands.ts";
-import { localCore } from "../../support/local-core.ts";
+import { register } from "../../support/values/commands.ts";
+import { localCore } from "../../support/clusters/local-core.ts";
 
 test("an index is kept only for a namespace that exists, because a request can name any", async () => {
   const { core, member } = localCore();

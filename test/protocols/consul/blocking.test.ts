@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { EmptyWaits } from "../../../src/protocols/consul/keys/empty-waits.ts";
-import { aKey } from "../../support/commands.ts";
+import { aKey } from "../../support/values/commands.ts";
 import { serveConsul } from "./serve-consul.ts";
 
 test("another key ends the wait for an empty prefix, and every later wait with that index", async () => {

@@ -6,7 +6,7 @@ import { Directory } from "../../../src/protocols/consul/services/directory.ts";
 import type { AccessRight, AccessToken } from "../../../src/base/lib/access-token.ts";
 import { dial, pauseProcess, statusesIn } from "../native/dial.ts";
 import { until } from "../native/harness.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { serveConsul } from "./serve-consul.ts";
 
 const web = {

@@ -17,9 +17,9 @@ import type { Core } from "../../../src/serving/contract.ts";
 import type { CoreOptions } from "../../../src/serving/core.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
-import { register } from "../../support/commands.ts";
-import { localCore, aRequest } from "../../support/local-core.ts";
-import type { LocalMember } from "../../support/local-member.ts";
+import { register } from "../../support/values/commands.ts";
+import { localCore, aRequest } from "../../support/clusters/local-core.ts";
+import type { LocalMember } from "../../support/clusters/local-member.ts";
 import { seededRandom } from "../../support/random.ts";
 
 interface Served {

@@ -9,8 +9,8 @@ import { monitoringRoutes } from "../../../src/protocols/native/endpoints.ts";
 import { unknownStaleMs } from "../../../src/serving/member.ts";
 import { serve, until, type Served, type ServeOptions } from "../native/harness.ts";
 import { aToken } from "../../guarantees/world.ts";
-import { EtcdClient } from "../../support/etcd-client.ts";
-import { restart, restLong } from "../../support/long-rest.ts";
+import { EtcdClient } from "../../support/clients/etcd-client.ts";
+import { restart, restLong } from "../../support/clusters/long-rest.ts";
 
 interface ServedEtcd extends Pick<Served, "member" | "server"> {
   readonly client: EtcdClient;

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import type { RenewalResult } from "../../../src/cluster/replica/registry-member.ts";
 import { aToken, aWorld } from "../../guarantees/world.ts";
-import { EtcdClient } from "../../support/etcd-client.ts";
+import { EtcdClient } from "../../support/clients/etcd-client.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 const texts = (keys: readonly { readonly key: Uint8Array }[]) =>

@@ -7,8 +7,8 @@ import { gatewayRoutes } from "../../../src/member/gateways.ts";
 import { linkMarks } from "../../../src/base/lib/link-marks.ts";
 import { aToken } from "../../guarantees/world.ts";
 import { serve, type Served } from "../native/harness.ts";
-import { register as registerCommand } from "../../support/commands.ts";
-import { LocalMember } from "../../support/local-member.ts";
+import { register as registerCommand } from "../../support/values/commands.ts";
+import { LocalMember } from "../../support/clusters/local-member.ts";
 import { checkAsyncProperty } from "../../support/property.ts";
 import { idOf, postedInstance, type PostedInstance } from "./instances.ts";
 

@@ -9,7 +9,7 @@ import { versionBefore } from "../../../src/state/common/versions.ts";
 import type { Command } from "../../../src/state/machine/commands.ts";
 import type { InstanceStatus } from "../../../src/state/registry/model.ts";
 import { Harness } from "../../state/machine/harness.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { checkProperty } from "../../support/property.ts";
 
 type Entry = ReturnType<typeof instanceJson>;

@@ -3,8 +3,8 @@
 import { decode, encode, type Answer } from "dns-packet";
 import { expect, test } from "vitest";
 import { respond } from "../../../src/protocols/mdns/announcer.ts";
-import { register } from "../../support/commands.ts";
-import { localCore } from "../../support/local-core.ts";
+import { register } from "../../support/values/commands.ts";
+import { localCore } from "../../support/clusters/local-core.ts";
 
 test("a query for rpcx's servers is answered with the instances of one service, unless the client knows them", async () => {
   const { core, member } = localCore();

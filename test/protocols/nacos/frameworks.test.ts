@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import type { AccessRight } from "../../../src/base/lib/access-token.ts";
-import type { Fields, NacosClient } from "../../support/nacos-client.ts";
+import type { Fields, NacosClient } from "../../support/clients/nacos-client.ts";
 import { serveHttp, serveNacos } from "./serve-nacos.ts";
 
 const md5Of = (text: string): string => createHash("md5").update(text).digest("hex");

@@ -20,10 +20,10 @@ import { RollcallError, type ErrorCode } from "../../../src/base/lib/errors.ts";
 import { eventLoop } from "../../../src/cluster/runtime/event-loop.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { serve, until } from "../native/harness.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
-import type { Fields, NacosClient } from "../../support/nacos-client.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
+import type { Fields, NacosClient } from "../../support/clients/nacos-client.ts";
 import { listen, serveHttp, serveNacos, token } from "./serve-nacos.ts";
-import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
 afterEach(restoreClock);
 

@@ -5,7 +5,7 @@ import type { AccessRight, AccessToken } from "../../../src/base/lib/access-toke
 import { nacosRoutes } from "../../../src/protocols/nacos/http/routes.ts";
 import { nacosServer } from "../../../src/protocols/nacos/grpc/server.ts";
 import { serve, type ServeOptions } from "../native/harness.ts";
-import { NacosClient, type Fields } from "../../support/nacos-client.ts";
+import { NacosClient, type Fields } from "../../support/clients/nacos-client.ts";
 
 /** Its name is also its secret. */
 export function token(

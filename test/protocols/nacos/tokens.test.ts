@@ -4,7 +4,7 @@ import { strToU8, unzipSync, zipSync } from "fflate";
 import { expect, test } from "vitest";
 import { configurationEndpoints } from "../../../src/protocols/nacos/configurations/endpoints.ts";
 import { admin, aToken } from "../../guarantees/world.ts";
-import type { Fields } from "../../support/nacos-client.ts";
+import type { Fields } from "../../support/clients/nacos-client.ts";
 import { serveHttp } from "./serve-nacos.ts";
 
 const tokens = [

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import type { AccessRight, AccessToken } from "../../../src/base/lib/access-token.ts";
 import { versionBefore } from "../../../src/state/common/versions.ts";
-import { report } from "../../support/checks.ts";
+import { report } from "../../support/values/checks.ts";
 import { serve } from "./harness.ts";
 
 const path = "/v1/services/web/instances/a1";

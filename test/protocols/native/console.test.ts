@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { accessRights, resourceKinds } from "../../../src/base/lib/access-token.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { serve } from "./harness.ts";
 
 test("a browser gets a page that runs only this member's scripts, and other clients get an error", async () => {

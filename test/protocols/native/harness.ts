@@ -20,7 +20,7 @@ import type { Route } from "../../../src/serving/listeners/http/endpoint.ts";
 import { MemberCore, type CoreOptions } from "../../../src/serving/core.ts";
 import { silentLogger } from "../../../src/base/observability/logger.ts";
 import { Metrics } from "../../../src/serving/metrics/metrics.ts";
-import { LocalMember } from "../../support/local-member.ts";
+import { LocalMember } from "../../support/clusters/local-member.ts";
 import { seededRandom } from "../../support/random.ts";
 
 export interface Reply {

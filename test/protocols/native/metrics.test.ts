@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { accessRights, type AccessToken } from "../../../src/base/lib/access-token.ts";
 import { measuredServicesMax } from "../../../src/serving/metrics/service-metrics.ts";
-import { deregister, register } from "../../support/commands.ts";
+import { deregister, register } from "../../support/values/commands.ts";
 import { serve, serveNothing } from "./harness.ts";
 
 /** The lines of these metrics that are not 0, without the name of the member that tells. */

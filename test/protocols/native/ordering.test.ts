@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { finish } from "../../../src/base/lib/steps.ts";
 import { ordered as orderedInSteps, Rotation, type OrderInput } from "../../../src/serving/reads/ordering.ts";
 import { plainHealth, type Instance } from "../../../src/state/registry/model.ts";
-import { aDeclaration, aKey } from "../../support/commands.ts";
+import { aDeclaration, aKey } from "../../support/values/commands.ts";
 import { checkProperty } from "../../support/property.ts";
 import { seededRandom } from "../../support/random.ts";
 

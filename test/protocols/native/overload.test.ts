@@ -13,7 +13,7 @@ import { renewAfterMs } from "../../../src/protocols/native/schema/render.ts";
 import { seededRandom } from "../../support/random.ts";
 import { dial, statusesIn } from "./dial.ts";
 import { open, serve, until, type Served, type ServeOptions } from "./harness.ts";
-import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
 afterEach(restoreClock);
 

@@ -5,7 +5,7 @@ import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { silentLogger, type Logger } from "../../../src/base/observability/logger.ts";
 import { presenceLine } from "../../../src/api/schemas.ts";
 import { serve, until, type Served } from "./harness.ts";
-import { advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
+import { advanceUntil, restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
 afterEach(restoreClock);
 

@@ -14,7 +14,7 @@ import { rollcall, type Ended } from "../../cli/commands.ts";
 import { servedMember } from "../../cli/served-member.ts";
 import { aWorld } from "../../guarantees/world.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
-import { aRequest } from "../../support/local-core.ts";
+import { aRequest } from "../../support/clusters/local-core.ts";
 import { serve, type Reply, type Served } from "./harness.ts";
 import { failureLimits } from "../../../src/serving/access/tokens.ts";
 

@@ -15,7 +15,7 @@ import { startGateways } from "../../../src/member/gateways.ts";
 import { admin, aToken } from "../../guarantees/world.ts";
 import { serve, type Reply } from "./harness.ts";
 import { checkProperty } from "../../support/property.ts";
-import { flags, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 
 const team = aToken("team", { write: ["keys:a"] });
 const reader = aToken("reader", { read: ["keys"] });

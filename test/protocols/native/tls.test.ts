@@ -1,7 +1,7 @@
 import { Agent, get } from "node:https";
 import type { IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
-import { certificatesFor } from "../../support/certificates.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
 import { serve } from "./harness.ts";
 
 test("with TLS too, a connection with an open watch is not closed for a new one", async () => {

@@ -7,7 +7,7 @@ import { rollcall } from "../../cli/commands.ts";
 import { servedMember } from "../../cli/served-member.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
 import { Harness } from "../../state/machine/harness.ts";
-import { deregister, register } from "../../support/commands.ts";
+import { deregister, register } from "../../support/values/commands.ts";
 
 const accounts = ({ usage }: Machine): object => ({
   namespaces: [...usage.accounts("namespace")],

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RecentFrames } from "../../../src/protocols/native/watch/frames.ts";
 import { Harness } from "../../state/machine/harness.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 
 test("the frames of large instances are kept for fewer changes", () => {
   const tags = Array.from({ length: 8 }, (_, i) => String(i).padEnd(16_384));

@@ -6,8 +6,8 @@ import { WatchHub } from "../../../src/protocols/native/watch/hub.ts";
 import type { MemberCore } from "../../../src/serving/core.ts";
 import type { WatchLimits } from "../../../src/serving/limits.ts";
 import { policies } from "../../../src/serving/policy.ts";
-import { register } from "../../support/commands.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { register } from "../../support/values/commands.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 
 const filter = { namespace: "default", services: ["web"], prefixes: [] };
 

@@ -2,8 +2,8 @@ import { expect, test, vi } from "vitest";
 import { Assignments } from "../../../src/protocols/xds/assignments.ts";
 import { wantedBy } from "../../../src/protocols/xds/names.ts";
 import { linksNamespace } from "../../../src/base/lib/link-marks.ts";
-import { register } from "../../support/commands.ts";
-import { localCore } from "../../support/local-core.ts";
+import { register } from "../../support/values/commands.ts";
+import { localCore } from "../../support/clusters/local-core.ts";
 
 test("nothing follows the links for a service once its two subscribers have left", async () => {
   const { core, member } = localCore();

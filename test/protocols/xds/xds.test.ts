@@ -9,9 +9,9 @@ import { HostLookups } from "../../../src/base/net/host-lookups.ts";
 import { xdsServer } from "../../../src/protocols/xds/server.ts";
 import type { TrafficSplit } from "../../../src/base/lib/traffic-split.ts";
 import type { Declaration } from "../../../src/state/registry/model.ts";
-import { register } from "../../support/commands.ts";
-import { LocalMember } from "../../support/local-member.ts";
-import { XdsClient } from "../../support/xds-client.ts";
+import { register } from "../../support/values/commands.ts";
+import { LocalMember } from "../../support/clusters/local-member.ts";
+import { XdsClient } from "../../support/clients/xds-client.ts";
 import { serve, type Served, type ServeOptions } from "../native/harness.ts";
 
 interface ServedXds extends Served {

@@ -11,7 +11,7 @@ import { versionBefore } from "../../../src/state/common/versions.ts";
 import { nodeName, removalOf } from "../../../src/state/keyspace/node-names.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
 import { serve, type ServeOptions } from "../native/harness.ts";
-import { flags, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 
 async function serveZooKeeper(options: ServeOptions = {}, commandVersion?: number) {
   const { member, server } = await serve(options);

@@ -9,9 +9,9 @@ import { zooKeeperServer } from "../../../src/protocols/zookeeper/server.ts";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import { isGrowth } from "../../../src/state/machine/command-facts.ts";
 import { serveNothing, type ServeOptions } from "../native/harness.ts";
-import { LocalMember } from "../../support/local-member.ts";
+import { LocalMember } from "../../support/clusters/local-member.ts";
 import { checkAsyncProperty } from "../../support/property.ts";
-import { flags, writeCreate, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { flags, writeCreate, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 import { token } from "../nacos/serve-nacos.ts";
 
 async function connected(member = new LocalMember(), options: ServeOptions = {}): Promise<ZooKeeperClient> {

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
 import { sessionName } from "../../../src/protocols/zookeeper/tree.ts";
 import { admin, aToken, aWorld } from "../../guarantees/world.ts";
-import { flags, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 
 const team = (name: string, letter: string) =>
   aToken(name, {

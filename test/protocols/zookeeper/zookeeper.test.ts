@@ -12,10 +12,10 @@ import { keyspaceLimits } from "../../../src/state/keyspace/limits.ts";
 import { linkSessionsPath } from "../../../src/base/lib/link-marks.ts";
 import { serve, serveNothing, type Served, type ServeOptions } from "../native/harness.ts";
 import { transaction } from "../../state/keyspace/keys.ts";
-import { aKey } from "../../support/commands.ts";
-import { localCore } from "../../support/local-core.ts";
-import { restart, restLong } from "../../support/long-rest.ts";
-import { flags, writeCreate, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { aKey } from "../../support/values/commands.ts";
+import { localCore } from "../../support/clusters/local-core.ts";
+import { restart, restLong } from "../../support/clusters/long-rest.ts";
+import { flags, writeCreate, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 
 interface ServedZooKeeper extends Served {
   readonly zooKeeperPort: number;

@@ -2,8 +2,8 @@
 
 import { request } from "node:http";
 import type { JuteWriter } from "../../../src/base/lib/jute.ts";
-import { NacosClient } from "../../support/nacos-client.ts";
-import { ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { NacosClient } from "../../support/clients/nacos-client.ts";
+import { ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 import { textOf, type Field, type Fields } from "./variants.ts";
 
 export type HttpPort = "native" | "consul" | "etcd" | "nacos";

@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
-import { steadyLeader, TestCluster } from "../../support/cluster.ts";
-import { freePortRun } from "../../support/free-ports.ts";
-import { waitFor } from "../../support/wait-for.ts";
+import { steadyLeader, TestCluster } from "../../support/clusters/cluster.ts";
+import { freePortRun } from "../../support/machine/free-ports.ts";
+import { waitFor } from "../../support/time/wait-for.ts";
 import { holders } from "./holders.ts";
 import { portNames, type Ports, type Program } from "./program.ts";
 import { providers } from "./providers.ts";

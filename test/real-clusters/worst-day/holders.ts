@@ -3,7 +3,7 @@
 import { onTestFinished } from "vitest";
 import type { Leadership } from "../../../src/client/provider/election.ts";
 import { Registry } from "../../../src/client/registry.ts";
-import { flags } from "../../support/zookeeper-client.ts";
+import { flags } from "../../support/clients/zookeeper-client.ts";
 import {
   ask,
   EtcdLease,

@@ -1,8 +1,8 @@
 /** What the programs of `worst-day.test.ts` share. Each keeps running, and remembers what a real client would. */
 
 import { onTestFinished } from "vitest";
-import { ZooKeeperClient } from "../../support/zookeeper-client.ts";
-import type { Fields } from "../../support/nacos-client.ts";
+import { ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
+import type { Fields } from "../../support/clients/nacos-client.ts";
 
 /** Of every lease. Programs take a step far more often, so no lease ends because the machine stalls. */
 export const ttlMs = 30_000;

@@ -2,10 +2,10 @@
 
 import { onTestFinished } from "vitest";
 import { Registry } from "../../../src/client/registry.ts";
-import { freePorts } from "../../support/free-ports.ts";
-import { NacosClient } from "../../support/nacos-client.ts";
-import { ShellProcess } from "../../support/shell-process.ts";
-import { flags } from "../../support/zookeeper-client.ts";
+import { freePorts } from "../../support/machine/free-ports.ts";
+import { NacosClient } from "../../support/clients/nacos-client.ts";
+import { ShellProcess } from "../../support/machine/shell-process.ts";
+import { flags } from "../../support/clients/zookeeper-client.ts";
 import {
   ask,
   EtcdLease,

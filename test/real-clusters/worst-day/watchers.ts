@@ -4,9 +4,9 @@ import { hash } from "node:crypto";
 import { Resolver } from "node:dns/promises";
 import { onTestFinished } from "vitest";
 import { Registry } from "../../../src/client/registry.ts";
-import { EtcdClient } from "../../support/etcd-client.ts";
-import type { Fields } from "../../support/nacos-client.ts";
-import { XdsClient } from "../../support/xds-client.ts";
+import { EtcdClient } from "../../support/clients/etcd-client.ts";
+import type { Fields } from "../../support/clients/nacos-client.ts";
+import { XdsClient } from "../../support/clients/xds-client.ts";
 import {
   ask,
   fromBase64,

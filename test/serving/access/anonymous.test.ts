@@ -6,7 +6,7 @@ import { rollcall } from "../../cli/commands.ts";
 import { servedMember } from "../../cli/served-member.ts";
 import { admin, aToken, aWorld } from "../../guarantees/world.ts";
 import { serve, type ServeOptions } from "../../protocols/native/harness.ts";
-import { flags, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 
 const asAdmin = { authorization: "Bearer admin" };
 const writing = { write: ["services", "keys"] };

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Json } from "../../../src/api/types.ts";
 import { aToken, aWorld } from "../../guarantees/world.ts";
-import { ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 
 const tokens = [
   aToken("auditor", { read: ["audit"] }),

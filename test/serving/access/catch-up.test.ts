@@ -7,7 +7,7 @@ import { RollcallError } from "../../../src/base/lib/errors.ts";
 import { catchUpLimits } from "../../../src/serving/access/catch-up.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 
 function aMember() {
   const { core, member } = localCore({ tokens: [] });

@@ -8,8 +8,8 @@ import { ruleVersions } from "../../../src/state/common/versions.ts";
 import { versionOf } from "../../../src/state/machine/versions.ts";
 import { allDrivers } from "../../guarantees/all-drivers.ts";
 import { admin, aToken, aWorld } from "../../guarantees/world.ts";
-import { aRequest } from "../../support/local-core.ts";
-import { flags, ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { aRequest } from "../../support/clusters/local-core.ts";
+import { flags, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 
 /** A member, and a stored token `team`. */
 async function aTeam(grants: GrantsJson) {

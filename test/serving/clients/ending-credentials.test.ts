@@ -6,7 +6,7 @@ import { endingAmong } from "../../../src/serving/clients/ending-credentials.ts"
 import type { Certificate } from "../../../src/serving/access/identity.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { aToken } from "../../guarantees/world.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 
 const [minuteMs, dayMs] = [60_000, 86_400_000];
 

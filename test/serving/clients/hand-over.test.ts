@@ -5,9 +5,9 @@ import type { MemberCore } from "../../../src/serving/core.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
 import { serve } from "../../protocols/native/harness.ts";
-import { EtcdClient } from "../../support/etcd-client.ts";
-import { advanceDuring, restoreClock, stopClock } from "../../support/fake-clock.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { EtcdClient } from "../../support/clients/etcd-client.ts";
+import { advanceDuring, restoreClock, stopClock } from "../../support/time/fake-clock.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 
 beforeEach(stopClock);
 afterEach(restoreClock);

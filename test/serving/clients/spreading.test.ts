@@ -5,8 +5,8 @@ import type { Move } from "../../../src/serving/contract.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { waitFor } from "../../../src/serving/follow/wait.ts";
 import { listen, serveNacos } from "../../protocols/nacos/serve-nacos.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
-import { ZooKeeperClient } from "../../support/zookeeper-client.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
+import { ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 
 type Id = "n1" | "n2" | "n3";
 type Counts = Record<Id, number>;

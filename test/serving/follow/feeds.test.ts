@@ -4,8 +4,8 @@ import { silentLogger } from "../../../src/base/observability/logger.ts";
 import { Feeds, type FeedSubscriber, type Topic } from "../../../src/serving/follow/feeds.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { aToken } from "../../guarantees/world.ts";
-import { register } from "../../support/commands.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { register } from "../../support/values/commands.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 
 /** The ids of a service, as text. */
 function idsOf(service: string, gatherMs = 0, onRead = (): void => {}): Topic<string> {

@@ -9,8 +9,8 @@ import { policies } from "../../../src/serving/policy.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { aToken } from "../../guarantees/world.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
-import { register } from "../../support/commands.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { register } from "../../support/values/commands.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 
 const web = { namespace: "default", service: "web" };
 const all = { namespace: "default", prefix: "" };

@@ -5,7 +5,7 @@ import type { Core, SubscriptionOptions, SubscriptionEnd } from "../../../src/se
 import { policies } from "../../../src/serving/policy.ts";
 import { waitFor } from "../../../src/serving/follow/wait.ts";
 import { aToken } from "../../guarantees/world.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 
 /** Returns the causes with which the subscription has ended. */
 function subscribe(core: Core, token: string | null, options: SubscriptionOptions = {}): string[] {

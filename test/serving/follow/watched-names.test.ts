@@ -6,10 +6,10 @@ import { xdsServer } from "../../../src/protocols/xds/server.ts";
 import { zooKeeperServer } from "../../../src/protocols/zookeeper/server.ts";
 import { WatchedNames } from "../../../src/serving/follow/watched-names.ts";
 import { listen, serveHttp } from "../../protocols/nacos/serve-nacos.ts";
-import { EtcdClient } from "../../support/etcd-client.ts";
-import { XdsClient } from "../../support/xds-client.ts";
-import { ZooKeeperClient } from "../../support/zookeeper-client.ts";
-import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
+import { EtcdClient } from "../../support/clients/etcd-client.ts";
+import { XdsClient } from "../../support/clients/xds-client.ts";
+import { ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
 afterEach(restoreClock);
 

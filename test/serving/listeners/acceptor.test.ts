@@ -14,9 +14,9 @@ import { etcdServer } from "../../../src/protocols/etcd/server.ts";
 import { zooKeeperServer } from "../../../src/protocols/zookeeper/server.ts";
 import { replaceRecord } from "../../../src/protocols/common/records.ts";
 import { serve, type ServeOptions } from "../../protocols/native/harness.ts";
-import { certificatesFor } from "../../support/certificates.ts";
-import { EtcdClient } from "../../support/etcd-client.ts";
-import { restoreClock, stopClock } from "../../support/fake-clock.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
+import { EtcdClient } from "../../support/clients/etcd-client.ts";
+import { restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
 afterEach(restoreClock);
 

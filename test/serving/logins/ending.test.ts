@@ -3,7 +3,7 @@ import { removeExpiredLogins } from "../../../src/serving/logins/ending.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
 import { failureLimits } from "../../../src/serving/access/tokens.ts";
-import { aRequest } from "../../support/local-core.ts";
+import { aRequest } from "../../support/clusters/local-core.ts";
 import { withIssuer, type WithIssuer } from "./harness.ts";
 
 afterEach(() => void vi.useRealTimers());

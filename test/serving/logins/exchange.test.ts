@@ -2,8 +2,8 @@ import { generateKeyPairSync } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import { decodeJwt, decodeProtectedHeader, SignJWT, UnsecuredJWT } from "jose";
 import { expect, test } from "vitest";
-import { certificatesFor } from "../../support/certificates.ts";
-import { TestIssuer } from "../../support/issuer.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
+import { TestIssuer } from "../../support/targets/issuer.ts";
 import { fewSlots, fileWith, withIssuer } from "./harness.ts";
 
 test("a JWT becomes a login with the grants of the stored token, and is no token itself", async () => {

@@ -10,7 +10,7 @@ import { accessRights } from "../../../src/base/lib/access-token.ts";
 import { silentLogger, type LogFields } from "../../../src/base/observability/logger.ts";
 import { LoginExchange } from "../../../src/serving/logins/exchange.ts";
 import { serve, type Reply, type Served, type ServeOptions } from "../../protocols/native/harness.ts";
-import { TestIssuer } from "../../support/issuer.ts";
+import { TestIssuer } from "../../support/targets/issuer.ts";
 
 export interface WithIssuer extends Served {
   readonly issuer: TestIssuer;

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { IssuerKeys } from "../../../src/serving/logins/issuer-keys.ts";
 import { defaultAdmissionLimits } from "../../../src/serving/overload/admission.ts";
 import type { ServeOptions } from "../../protocols/native/harness.ts";
-import { audience } from "../../support/issuer.ts";
+import { audience } from "../../support/targets/issuer.ts";
 import { fewSlots, fileWith, withIssuer } from "./harness.ts";
 
 afterEach(() => void vi.useRealTimers());

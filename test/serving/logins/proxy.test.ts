@@ -4,8 +4,8 @@ import { connect, type AddressInfo } from "node:net";
 import { pipeline } from "node:stream";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { proxyFor } from "../../../src/serving/logins/proxy.ts";
-import { certificatesFor } from "../../support/certificates.ts";
-import { TestIssuer } from "../../support/issuer.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
+import { TestIssuer } from "../../support/targets/issuer.ts";
 import { withIssuer } from "./harness.ts";
 
 afterEach(() => void vi.unstubAllEnvs());

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { Json } from "../../../src/api/types.ts";
 import type { Reply } from "../../protocols/native/harness.ts";
-import { TestIssuer } from "../../support/issuer.ts";
+import { TestIssuer } from "../../support/targets/issuer.ts";
 import { fileWith, withIssuer, type WithIssuer } from "./harness.ts";
 
 const redirectUrl = "http://127.0.0.1:50000/callback";

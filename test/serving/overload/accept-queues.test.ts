@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { etcdServer } from "../../../src/protocols/etcd/server.ts";
 import { AcceptQueues, backlogMs } from "../../../src/serving/overload/accept-queues.ts";
 import { serve } from "../../protocols/native/harness.ts";
-import { restoreClock, stopClock } from "../../support/fake-clock.ts";
+import { restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
 beforeEach(stopClock);
 afterEach(restoreClock);

@@ -7,7 +7,7 @@ import { Shares } from "../../../src/serving/overload/shares.ts";
 import { rollcall } from "../../cli/commands.ts";
 import { serve } from "../../protocols/native/harness.ts";
 import { admin, aToken } from "../../guarantees/world.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 
 /** Returns how much the holder got. */
 function takeAll(shares: Shares, holder: string): number {

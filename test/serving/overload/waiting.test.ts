@@ -8,8 +8,8 @@ import { etcdServer } from "../../../src/protocols/etcd/server.ts";
 import { waitMsMax } from "../../../src/serving/overload/waiting.ts";
 import { serve, type ServeOptions } from "../../protocols/native/harness.ts";
 import { token } from "../../protocols/nacos/serve-nacos.ts";
-import { EtcdClient } from "../../support/etcd-client.ts";
-import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/fake-clock.ts";
+import { EtcdClient } from "../../support/clients/etcd-client.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
 beforeEach(stopClock);
 afterEach(restoreClock);

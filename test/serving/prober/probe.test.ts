@@ -12,16 +12,16 @@ import { Prober } from "../../../src/serving/prober/probe.ts";
 import { checkSchema } from "../../../src/protocols/consul/translation/definition-schemas.ts";
 import { checkOf } from "../../../src/protocols/consul/translation/check-definitions.ts";
 import type { ProbeCheck } from "../../../src/state/registry/checks.ts";
-import { certificatesFor } from "../../support/certificates.ts";
-import { httpCheck, tcpCheck } from "../../support/checks.ts";
-import { freePortRun } from "../../support/free-ports.ts";
+import { certificatesFor } from "../../support/machine/certificates.ts";
+import { httpCheck, tcpCheck } from "../../support/values/checks.ts";
+import { freePortRun } from "../../support/machine/free-ports.ts";
 import { needsSecondLoopback } from "../../support/needs.ts";
 import {
   listen,
   oddTargets,
   targetsOfNewerConsul,
   targetsOnSecondLoopback,
-} from "../../support/odd-targets.ts";
+} from "../../support/targets/odd-targets.ts";
 
 async function closedPort(): Promise<number> {
   return freePortRun([0]);

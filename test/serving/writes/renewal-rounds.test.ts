@@ -2,8 +2,8 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { hasTimeToSpare, RenewalRounds } from "../../../src/serving/writes/renewal-rounds.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
-import { aRequest, localCore } from "../../support/local-core.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 
 beforeEach(() => void vi.useFakeTimers({ now: 0 }));
 afterEach(() => void vi.useRealTimers());

@@ -10,7 +10,7 @@
 import type { Index } from "../../../src/cluster/raft/types.ts";
 import type { RegistryEvent } from "../../../src/state/machine/commands.ts";
 import type { KeyChange } from "../../../src/state/keyspace/model.ts";
-import { isAnythingExpiring } from "../../support/expiry.ts";
+import { isAnythingExpiring } from "../../support/values/expiry.ts";
 import type { Violate } from "../violation.ts";
 import type { AgreedState } from "./agreed-state.ts";
 import type { CommittedBy } from "./committed-log.ts";

@@ -3,7 +3,7 @@
 import type { Command } from "../../../src/state/machine/commands.ts";
 import { serviceCheckId, type CheckDefinition } from "../../../src/state/registry/checks.ts";
 import { nodesPlace, type InstanceKey } from "../../../src/state/registry/model.ts";
-import { checked, tcpCheck, ttlCheck } from "../../support/checks.ts";
+import { checked, tcpCheck, ttlCheck } from "../../support/values/checks.ts";
 import type { Random } from "../random.ts";
 
 const place = { namespace: "default", service: "checked" };

@@ -8,7 +8,7 @@ import type { Command, CommandResult } from "../../../src/state/machine/commands
 import type { Declaration, InstanceKey } from "../../../src/state/registry/model.ts";
 import type { ReadOptions, RenewalResult } from "../../../src/cluster/replica/registry-member.ts";
 import type { WriteResponse } from "../../../src/cluster/replica/writes/write-queue.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 import type { Checkers } from "../checkers/checkers.ts";
 import type { Random } from "../random.ts";
 import type { SimMember } from "../world/member.ts";

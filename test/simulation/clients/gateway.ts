@@ -4,7 +4,7 @@
  */
 
 import type { NodeId } from "../../../src/cluster/raft/types.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 import type { Random } from "../random.ts";
 import type { SimMember } from "../world/member.ts";
 

@@ -5,7 +5,7 @@
 
 import type { RegistryEvent } from "../../../src/state/machine/commands.ts";
 import type { Replica } from "../../../src/cluster/replica/replica.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 import { describe, type AgreedState } from "../checkers/agreed-state.ts";
 import type { Random } from "../random.ts";
 import type { Violate } from "../violation.ts";

@@ -4,7 +4,7 @@ import type { Command } from "../../../src/state/machine/commands.ts";
 import type { MachineView } from "../../../src/state/machine/view.ts";
 import { connectionSession, statusOf, type InstanceKey } from "../../../src/state/registry/model.ts";
 import { bytes, put, transaction } from "../../state/keyspace/keys.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import type { Random } from "../random.ts";
 import type { Simulation } from "../simulation.ts";
 import type { SimMember } from "../world/member.ts";

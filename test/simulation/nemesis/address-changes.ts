@@ -7,7 +7,7 @@ import type { MembershipChange } from "../../../src/cluster/raft/io.ts";
 import type { NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Random } from "../random.ts";
 import { addressesAfter, areEqual } from "../world/addresses.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 import type { SimMember } from "../world/member.ts";
 
 /** The timeout of a membership change. Nothing looks at its outcome. */

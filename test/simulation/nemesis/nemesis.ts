@@ -1,7 +1,7 @@
 /** Injects faults at random times. The seed decides which kinds and how often. */
 
 import type { Membership, NodeId } from "../../../src/cluster/raft/types.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 import type { Checkers } from "../checkers/checkers.ts";
 import type { FaultKind, FaultWeights, SimulationOptions } from "../options.ts";
 import type { Random } from "../random.ts";

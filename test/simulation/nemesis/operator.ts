@@ -8,7 +8,7 @@ import type { MembershipChange } from "../../../src/cluster/raft/io.ts";
 import type { Membership, NodeId } from "../../../src/cluster/raft/types.ts";
 import type { AdminDone } from "../../../src/cluster/replica/members/admin.ts";
 import type { RollcallError } from "../../../src/base/lib/errors.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 import type { Gateway } from "../clients/gateway.ts";
 import type { Random } from "../random.ts";
 import { addressesAsAdded } from "../world/addresses.ts";

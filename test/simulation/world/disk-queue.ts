@@ -5,7 +5,7 @@
  */
 
 import { DiskError } from "../../../src/cluster/storage/disk/disk.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 import type { Random } from "../random.ts";
 import type { SimProcess } from "./process.ts";
 

@@ -16,7 +16,7 @@ import type {
   StorageDone,
 } from "../../../src/cluster/replica/ports.ts";
 import { acceptsIncarnation } from "../../../src/cluster/transport/handshake.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 import type { Random } from "../random.ts";
 import { Links } from "./links.ts";
 import type { SimProcess } from "./process.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { Clock, Scheduler } from "../../../src/cluster/replica/ports.ts";
-import type { VirtualTime } from "../../support/virtual-time.ts";
+import type { VirtualTime } from "../../support/time/virtual-time.ts";
 
 const wallOriginMs = 1_700_000_000_000;
 

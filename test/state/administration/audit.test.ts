@@ -5,7 +5,7 @@ import { originFor } from "../../../src/state/machine/command-facts.ts";
 import type { Command } from "../../../src/state/machine/commands.ts";
 import { put, transaction, isMissing } from "../keyspace/keys.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 
 const origin = { protocol: "etcd", address: "10.0.0.7" };
 const lease = {

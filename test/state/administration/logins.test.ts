@@ -4,7 +4,7 @@ import { commandVersion, versionBefore } from "../../../src/state/common/version
 import { decodeCommands } from "../../../src/state/machine/command-codec.ts";
 import { continueAfterRestore } from "../../../src/state/machine/restore.ts";
 import { versionOf } from "../../../src/state/machine/versions.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 
 const at = 1_700_000_000_000;

@@ -3,7 +3,7 @@ import type { Command } from "../../../src/state/machine/commands.ts";
 import type { Quota } from "../../../src/state/common/quotas.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 
 let harness: Harness;
 beforeEach(() => {

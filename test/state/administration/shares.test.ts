@@ -9,7 +9,7 @@ import type { Command } from "../../../src/state/machine/commands.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 
 let harness: Harness;
 beforeEach(() => {

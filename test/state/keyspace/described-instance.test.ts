@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { Put } from "../../../src/state/keyspace/model.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import { keyspaceLimits } from "../../../src/state/keyspace/limits.ts";
-import { aDeclaration, aKey, deregister, register } from "../../support/commands.ts";
+import { aDeclaration, aKey, deregister, register } from "../../support/values/commands.ts";
 import { Harness } from "../machine/harness.ts";
 import { bytes, inWords, put, transaction } from "./keys.ts";
 

@@ -9,7 +9,7 @@ import {
   type Operation,
 } from "../../../src/state/keyspace/model.ts";
 
-import { aDeclaration, aKey } from "../../support/commands.ts";
+import { aDeclaration, aKey } from "../../support/values/commands.ts";
 
 type Of<Kind extends Command["kind"]> = fc.Arbitrary<Extract<Command, { kind: Kind }>>;
 

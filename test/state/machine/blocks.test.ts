@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { administrationLimits } from "../../../src/state/administration/commands.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import { eventLimits } from "../../../src/state/machine/events.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { Harness } from "./harness.ts";
 
 function put(harness: Harness, name: string, bytes = 1): void {

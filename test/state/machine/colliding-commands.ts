@@ -13,8 +13,8 @@ import type { Command } from "../../../src/state/machine/commands.ts";
 import { probeDefaults, serviceCheckId, type CheckDefinition } from "../../../src/state/registry/checks.ts";
 import { nodesPlace, type InstanceKey } from "../../../src/state/registry/model.ts";
 import { aNode, bytes, isMissing, put, transaction } from "../keyspace/keys.ts";
-import { checked } from "../../support/checks.ts";
-import { aDeclaration, aKey } from "../../support/commands.ts";
+import { checked } from "../../support/values/checks.ts";
+import { aDeclaration, aKey } from "../../support/values/commands.ts";
 import { command as anyCommand, type RandomEntry } from "./random-commands.ts";
 
 const pick = fc.constantFrom;

@@ -10,7 +10,7 @@ import {
 } from "../../../src/state/machine/command-codec.ts";
 import type { Command, CommandBatch } from "../../../src/state/machine/commands.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 import { checkProperty } from "../../support/property.ts";
 import { anEnvelope } from "./harness.ts";
 import { entry } from "./random-commands.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { eventLimits } from "../../../src/state/machine/events.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { numberKey } from "../../../src/state/common/records.ts";
-import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
+import { aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
 import { anEnvelope, Harness } from "./harness.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 

@@ -20,7 +20,7 @@ import { Machine } from "../../../src/state/machine/machine.ts";
 import { totalsOf, type StateRecord, type Totals } from "../../../src/state/common/record-format.ts";
 import type { InstanceFilter } from "../../../src/state/registry/view.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
-import { expireAt } from "../../support/expiry.ts";
+import { expireAt } from "../../support/values/expiry.ts";
 
 export const everything: InstanceFilter = {
   statuses: null,

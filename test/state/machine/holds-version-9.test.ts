@@ -5,7 +5,7 @@ import type { HoldCause } from "../../../src/base/lib/hold-causes.ts";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import type { ServiceSettings } from "../../../src/state/registry/model.ts";
 import { bytes, put, transaction } from "../keyspace/keys.ts";
-import { aDeclaration, aKey, deregister, register, renewOne } from "../../support/commands.ts";
+import { aDeclaration, aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
 import { Harness } from "./harness.ts";
 
 const version = versionBefore("leaderDecides");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { numberKey } from "../../../src/state/common/records.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
-import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
+import { aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
 import { anEnvelope, Harness } from "./harness.ts";
 
 const key = { idempotencyKey: "k1" };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Machine } from "../../../src/state/machine/machine.ts";
-import { deregister, register } from "../../support/commands.ts";
+import { deregister, register } from "../../support/values/commands.ts";
 
 const leap = 2 ** 40;
 const anything = { statuses: null, tags: [], version: null, zone: null, metadata: [] };

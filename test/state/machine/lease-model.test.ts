@@ -4,7 +4,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { InstanceStatus } from "../../../src/state/registry/model.ts";
-import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
+import { aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
 import { checkProperty } from "../../support/property.ts";
 import { Harness } from "./harness.ts";
 

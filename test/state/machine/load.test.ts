@@ -6,7 +6,7 @@ import { Machine } from "../../../src/state/machine/machine.ts";
 import type { Instance } from "../../../src/state/registry/model.ts";
 import { encodeRecord, fieldsOf } from "../../../src/state/common/record-format.ts";
 import { put, transaction } from "../keyspace/keys.ts";
-import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
+import { aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
 import { anEnvelope, Harness } from "./harness.ts";
 
 const many = (count: number): string[] => Array.from({ length: count }, (_, i) => `i${i}`);

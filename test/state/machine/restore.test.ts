@@ -8,7 +8,7 @@ import {
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { continueAfterRestore, validTokens, type Restoration } from "../../../src/state/machine/restore.ts";
 import { bytes, put, transaction } from "../keyspace/keys.ts";
-import { register } from "../../support/commands.ts";
+import { register } from "../../support/values/commands.ts";
 import { Harness } from "./harness.ts";
 import { commandVersion, ruleVersions } from "../../../src/state/common/versions.ts";
 import { standInId } from "../../../src/state/keyspace/ended-sessions.ts";

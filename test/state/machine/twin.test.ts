@@ -13,7 +13,7 @@ import { continueAfterRestore } from "../../../src/state/machine/restore.ts";
 import { versionOf } from "../../../src/state/machine/versions.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { checkProperty } from "../../support/property.ts";
-import { restoration } from "../../support/records.ts";
+import { restoration } from "../../support/values/records.ts";
 import { collidingEntries } from "./colliding-commands.ts";
 import { Harness } from "./harness.ts";
 import { entry, machineEntry, type RandomEntry } from "./random-commands.ts";

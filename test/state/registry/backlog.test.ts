@@ -7,8 +7,8 @@ import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { nodesPlace } from "../../../src/state/registry/model.ts";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
-import { checked, tcpCheck } from "../../support/checks.ts";
-import { deregister } from "../../support/commands.ts";
+import { checked, tcpCheck } from "../../support/values/checks.ts";
+import { deregister } from "../../support/values/commands.ts";
 
 const perEntry = registryLimits.followersPerEntry;
 const count = 2 * perEntry + 10;

@@ -5,8 +5,8 @@ import { intervalOf, serviceCheckId, type CheckDefinition } from "../../../src/s
 import { statusOf, type InstanceStatus } from "../../../src/state/registry/model.ts";
 import { statusCause } from "../../../src/state/registry/status.ts";
 import { Harness } from "../machine/harness.ts";
-import { checked, httpCheck, report, tcpCheck, ttlCheck } from "../../support/checks.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { checked, httpCheck, report, tcpCheck, ttlCheck } from "../../support/values/checks.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 
 const eight = ["a", "b", "c", "d", "e", "f", "g", "h"];
 

@@ -7,8 +7,8 @@ import type { CheckDefinition } from "../../../src/state/registry/checks.ts";
 import type { CheckReport, Register } from "../../../src/state/registry/commands.ts";
 import { nodesPlace, statusOf, type InstanceKey } from "../../../src/state/registry/model.ts";
 import { Harness } from "../machine/harness.ts";
-import { checked, tcpCheck, ttlCheck } from "../../support/checks.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { checked, tcpCheck, ttlCheck } from "../../support/values/checks.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 
 const [minute, hour, threeDays] = [60_000, 3_600_000, 259_200_000];
 const host = "10.0.0.7";

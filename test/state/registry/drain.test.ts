@@ -10,8 +10,8 @@ import {
   type InstanceStatus,
 } from "../../../src/state/registry/model.ts";
 import { Harness } from "../machine/harness.ts";
-import { checked, report, ttlCheck } from "../../support/checks.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { checked, report, ttlCheck } from "../../support/values/checks.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 
 function drain(drained: boolean): Patch {
   return { kind: "patch", ...aKey("a"), changes: { drained }, incarnation: null, ifRevision: null };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 
 /** Each instance in a service of its own, so that protection has no say. */

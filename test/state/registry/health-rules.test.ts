@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { statusOf } from "../../../src/state/registry/model.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 import { Harness } from "../machine/harness.ts";
 
 const health = { keepDownMs: 60_000, checks: "[]" };

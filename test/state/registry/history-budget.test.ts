@@ -5,7 +5,7 @@ import { registryLimits } from "../../../src/state/registry/limits.ts";
 import type { HistoryEvent } from "../../../src/state/registry/view.ts";
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
-import { deregister, register } from "../../support/commands.ts";
+import { deregister, register } from "../../support/values/commands.ts";
 
 const { historyBytes, historyBytesTidiedPerEntry, historyPerService } = registryLimits;
 

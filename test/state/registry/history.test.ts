@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { HistoryQuery } from "../../../src/state/registry/view.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
-import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
+import { aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
 import { Harness } from "../machine/harness.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
 

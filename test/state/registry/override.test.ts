@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { SetOverride } from "../../../src/state/registry/commands.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { effective } from "../../../src/state/registry/model.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { anEnvelope, everything, Harness } from "../machine/harness.ts";
 
 type Layer = NonNullable<SetOverride["override"]>;

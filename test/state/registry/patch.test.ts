@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Patch } from "../../../src/state/registry/commands.ts";
 import type { Declaration } from "../../../src/state/registry/model.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 import { Harness } from "../machine/harness.ts";
 
 function patch(changes: Patch["changes"], more: Partial<Patch> = {}): Patch {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { PresenceChange } from "../../../src/state/registry/commands.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
-import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
+import { aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 
 const hour = 3_600_000;

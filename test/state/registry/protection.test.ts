@@ -5,7 +5,7 @@ import type { ServiceSettings } from "../../../src/state/registry/model.ts";
 import { isSuspect } from "../../../src/state/registry/status.ts";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import { fieldsOf } from "../../../src/state/common/record-format.ts";
-import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
+import { aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 
 const ids = (count: number, from = 0): string[] => Array.from({ length: count }, (_, i) => `i${from + i}`);

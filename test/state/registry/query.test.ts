@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { InstanceFilter } from "../../../src/state/registry/view.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { everything, Harness } from "../machine/harness.ts";
 
 function shop(): Harness {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Register } from "../../../src/state/registry/commands.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import type { Declaration } from "../../../src/state/registry/model.ts";
-import { aKey, deregister, register } from "../../support/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { versionOf } from "../../../src/state/machine/versions.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";

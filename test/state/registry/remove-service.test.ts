@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { deregister, register } from "../../support/commands.ts";
+import { deregister, register } from "../../support/values/commands.ts";
 import type { Batch } from "../../../src/state/machine/commands.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";

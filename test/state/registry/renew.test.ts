@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aKey, deregister, register, renewOne } from "../../support/commands.ts";
+import { aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
 import { Harness } from "../machine/harness.ts";
 
 test("renewals by incarnation move deadlines and change nothing else", () => {

@@ -5,8 +5,8 @@ import { versionBefore } from "../../../src/state/common/versions.ts";
 import type { Register } from "../../../src/state/registry/commands.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
-import { checked, report, ttlCheck } from "../../support/checks.ts";
-import { aKey, register } from "../../support/commands.ts";
+import { checked, report, ttlCheck } from "../../support/values/checks.ts";
+import { aKey, register } from "../../support/values/commands.ts";
 
 const address = { host: "10.0.0.7", port: 80 };
 const shop = { by: "shop" };

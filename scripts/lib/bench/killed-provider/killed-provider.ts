@@ -5,7 +5,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once, setMaxListeners } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitFor } from "../../../../test/support/wait-for.ts";
+import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { startWithGateways } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { gateways, type Ports } from "../protocols/clients.ts";

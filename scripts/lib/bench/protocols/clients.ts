@@ -6,13 +6,13 @@ import { connect, type ClientHttp2Session, type ClientHttp2Stream } from "node:h
 import { decode as decodeDns, encode as encodeDns } from "dns-packet";
 import * as etcdMessages from "../../../../src/protocols/etcd/messages.ts";
 import { MessageReader } from "../../../../src/serving/listeners/grpc/framing.ts";
-import { withPrefix } from "../../../../test/support/grpc-frame.ts";
+import { withPrefix } from "../../../../test/support/clients/grpc-frame.ts";
 import { fieldsOf, payload } from "../../../../src/protocols/nacos/grpc/payload.ts";
 import { grpcPortOffset } from "../../../../src/protocols/nacos/grpc/server.ts";
 import { discoveryRequest } from "../../../../src/protocols/xds/messages.ts";
 import { typeUrls } from "../../../../src/protocols/xds/resources.ts";
 import { streamPath } from "../../../../src/protocols/xds/server.ts";
-import { flags, ZooKeeperClient } from "../../../../test/support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../../../../test/support/clients/zookeeper-client.ts";
 
 export const gateways = ["consul", "etcd", "zookeeper", "nacos", "xds", "dns"] as const;
 export type Gateway = (typeof gateways)[number];

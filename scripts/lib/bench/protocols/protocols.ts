@@ -1,7 +1,7 @@
 // Whether a request of any protocol costs more in a larger registry: the processor time of the members for each request,
 // beside more and more instances and keys that have nothing to do with it.
 
-import { waitFor } from "../../../../test/support/wait-for.ts";
+import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { startWithGateways } from "../cluster.ts";
 import { cpuMsOf } from "../rounds.ts";
 import { registerMany } from "../scale/register-many.ts";

@@ -4,7 +4,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Registry } from "../../../../src/client/registry.ts";
-import { waitFor } from "../../../../test/support/wait-for.ts";
+import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { throttle } from "../../throttle.ts";
 import { startWithGateways } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";

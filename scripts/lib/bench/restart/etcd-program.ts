@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { WatchResponse } from "../../../../src/protocols/etcd/messages.ts";
-import { EtcdConnection, EtcdError } from "../../../../test/support/etcd-client.ts";
+import { EtcdConnection, EtcdError } from "../../../../test/support/clients/etcd-client.ts";
 import type { Kind, Plan, Program } from "./program.ts";
 
 const ttlMs = 10_000;

@@ -2,8 +2,8 @@
 
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { rollcall } from "../../../../test/support/command.ts";
-import { NeverError, waitFor } from "../../../../test/support/wait-for.ts";
+import { rollcall } from "../../../../test/support/machine/command.ts";
+import { NeverError, waitFor } from "../../../../test/support/time/wait-for.ts";
 import { startWithGateways, type BenchCluster } from "../cluster.ts";
 import { inSeconds, print } from "../report.ts";
 import { cpuMsOf, endedChildrenCpuMs } from "../rounds.ts";

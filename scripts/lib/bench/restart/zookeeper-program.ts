@@ -2,7 +2,7 @@
 // https://github.com/apache/zookeeper/blob/branch-3.9/zookeeper-server/src/main/java/org/apache/zookeeper/ClientCnxn.java
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { flags, ZooKeeperClient } from "../../../../test/support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../../../../test/support/clients/zookeeper-client.ts";
 import type { Kind, Plan, Program } from "./program.ts";
 
 const sessionMs = 30_000;

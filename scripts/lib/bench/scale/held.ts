@@ -1,8 +1,8 @@
 // The latency of writes at the leader while thousands of instances are held, and after they have returned.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberProcess } from "../../../../test/support/member-process.ts";
-import { waitFor } from "../../../../test/support/wait-for.ts";
+import type { MemberProcess } from "../../../../test/support/clusters/member-process.ts";
+import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { BenchCluster, metric } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { cpuMsOf } from "../rounds.ts";

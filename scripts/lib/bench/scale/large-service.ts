@@ -1,7 +1,7 @@
 // A service with thousands of instances, one of which changes each second, and as many watches of it on one member.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitFor } from "../../../../test/support/wait-for.ts";
+import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { BenchCluster, residentBytes, toMiB } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { cpuMsOf } from "../rounds.ts";

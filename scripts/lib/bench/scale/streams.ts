@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { connectionsWithin, openFilesMax } from "../../../../src/member/open-files.ts";
-import type { MemberProcess } from "../../../../test/support/member-process.ts";
+import type { MemberProcess } from "../../../../test/support/clusters/member-process.ts";
 import { BenchCluster, residentBytes, toMiB } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import { cpuMsOf } from "../rounds.ts";

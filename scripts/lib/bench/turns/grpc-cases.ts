@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import { methods } from "../../../../src/protocols/etcd/methods.ts";
 import { MessageReader } from "../../../../src/serving/listeners/grpc/framing.ts";
-import { withPrefix } from "../../../../test/support/grpc-frame.ts";
+import { withPrefix } from "../../../../test/support/clients/grpc-frame.ts";
 import { configurationRequests } from "../../../../src/protocols/nacos/grpc/configuration-requests.ts";
 import { namingRequests } from "../../../../src/protocols/nacos/grpc/naming-requests.ts";
 import { payload, typeOf } from "../../../../src/protocols/nacos/grpc/payload.ts";

@@ -8,7 +8,7 @@ import { marks } from "../../../../src/serving/legacy/untyped-checks.ts";
 import { configurationKeyName } from "../../../../src/state/keyspace/configuration-keys.ts";
 import { keyRoots } from "../../../../src/state/keyspace/model.ts";
 import type { Command } from "../../../../src/state/machine/commands.ts";
-import { register } from "../../../../test/support/commands.ts";
+import { register } from "../../../../test/support/values/commands.ts";
 
 /** The service and the node that requests name. The node is the machine of the benchmark, as Consul sees it. */
 export const service = "web";

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { operations } from "../../../../src/protocols/zookeeper/operations.ts";
 import type { JuteWriter } from "../../../../src/base/lib/jute.ts";
-import { flags, writeCreate, ZooKeeperClient } from "../../../../test/support/zookeeper-client.ts";
+import { flags, writeCreate, ZooKeeperClient } from "../../../../test/support/clients/zookeeper-client.ts";
 import type { Case, Ports } from "./case.ts";
 import { node, service } from "./shapes.ts";
 

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { grpcPortOffset } from "../../../../src/protocols/nacos/grpc/server.ts";
-import { freePortRun, freePorts } from "../../../../test/support/free-ports.ts";
+import { freePortRun, freePorts } from "../../../../test/support/machine/free-ports.ts";
 import { bigMember } from "../big-member.ts";
 import { endMembers, untilReady } from "../cluster.ts";
 import { reportLimit } from "../verdict.ts";

@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Registry } from "../../../../src/client/registry.ts";
-import type { MemberProcess } from "../../../../test/support/member-process.ts";
-import { waitFor } from "../../../../test/support/wait-for.ts";
+import type { MemberProcess } from "../../../../test/support/clusters/member-process.ts";
+import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import type { Bound, Death } from "./bounds.ts";
 import { callEveryMs, ProviderServer } from "./calls.ts";
 import { follow } from "./clients/node.ts";

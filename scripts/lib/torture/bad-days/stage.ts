@@ -1,7 +1,7 @@
 /** The course that all days share: the fleet starts, the day's script runs, and the day ends as soon as it is decided. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitFor } from "../../../../test/support/wait-for.ts";
+import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { untilReady } from "../../bench/cluster.ts";
 import type { Protocol } from "./clients/protocol.ts";
 import { Fleet, type Group, type Plan } from "./fleet.ts";

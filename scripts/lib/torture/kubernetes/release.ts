@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Json } from "../../../../src/api/types.ts";
 import { makeCertificates } from "../../../../src/cli/access/certificates.ts";
 import { releases, type ReleaseName } from "../../../../test/release/releases.ts";
-import { waitFor } from "../../../../test/support/wait-for.ts";
+import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { execute, type Namespace } from "./namespace.ts";
 
 const root = join(import.meta.dirname, "../../../..");

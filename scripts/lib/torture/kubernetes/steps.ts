@@ -1,7 +1,7 @@
 /** What happens to the chart in its first month. The repairs are the recipes of src/manual/kubernetes.md. */
 
 import { releasesSince, type ReleaseName } from "../../../../test/release/releases.ts";
-import { waitFor } from "../../../../test/support/wait-for.ts";
+import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { patience, type Release } from "./release.ts";
 import { timeOfDay, type Cost } from "./report.ts";
 

@@ -7,7 +7,7 @@ import type { ListChange } from "../../../../src/protocols/common/keys/drained-p
 import { selectKeys } from "../../../../src/protocols/common/keys/key-selection.ts";
 import { readKeys } from "../../../../src/protocols/common/keys/consumer-keys.ts";
 import type { Command } from "../../../../src/state/machine/commands.ts";
-import { deregister, register } from "../../../support/commands.ts";
+import { deregister, register } from "../../../support/values/commands.ts";
 import { servedMember, type ServedMember } from "./served-member.ts";
 import { bytes, inWords, put, transaction } from "../../../state/keyspace/keys.ts";
 

@@ -6,7 +6,7 @@ import { describedInstance } from "../../../../src/protocols/common/keys/describ
 import { selectKeys } from "../../../../src/protocols/common/keys/key-selection.ts";
 import type { KeyRange } from "../../../../src/state/keyspace/model.ts";
 import { bytes, put, transaction } from "../../../state/keyspace/keys.ts";
-import { deregister, register } from "../../../support/commands.ts";
+import { deregister, register } from "../../../support/values/commands.ts";
 import { servedMember, type ServedMember } from "./served-member.ts";
 
 function below(folder: string): KeyRange {

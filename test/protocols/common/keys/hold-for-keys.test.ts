@@ -2,7 +2,7 @@ import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
 import { selectKeys } from "../../../../src/protocols/common/keys/key-selection.ts";
 import { policies } from "../../../../src/serving/policy.ts";
-import { localCore, aRequest } from "../../../support/local-core.ts";
+import { localCore, aRequest } from "../../../support/clusters/local-core.ts";
 import { waitFor } from "../../../../src/serving/follow/wait.ts";
 
 test("a request whose client has gone before does not wait", async () => {

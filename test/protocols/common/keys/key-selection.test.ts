@@ -3,7 +3,7 @@ import { selectKeys } from "../../../../src/protocols/common/keys/key-selection.
 import type { KeyRange } from "../../../../src/state/keyspace/model.ts";
 import { Machine } from "../../../../src/state/machine/machine.ts";
 import { put, transaction } from "../../../state/keyspace/keys.ts";
-import { register } from "../../../support/commands.ts";
+import { register } from "../../../support/values/commands.ts";
 import { servedMember, type ServedMember } from "./served-member.ts";
 
 const range = { name: "a", end: "b" };

@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { changesForConsumers, readKeys } from "../../../../src/protocols/common/keys/consumer-keys.ts";
 import { describedInstance } from "../../../../src/protocols/common/keys/described-instance.ts";
 import { bytes, transaction } from "../../../state/keyspace/keys.ts";
-import { register } from "../../../support/commands.ts";
-import { LocalMember } from "../../../support/local-member.ts";
+import { register } from "../../../support/values/commands.ts";
+import { LocalMember } from "../../../support/clusters/local-member.ts";
 import { checkProperty, damaged } from "../../../support/property.ts";
 import { recordedKeys } from "./recorded-keys.ts";
 

@@ -5,9 +5,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { operations } from "../../../../src/protocols/zookeeper/operations.ts";
 import { JuteReader, JuteWriter } from "../../../../src/base/lib/jute.ts";
 import { aWorld } from "../../../guarantees/world.ts";
-import { EtcdClient } from "../../../support/etcd-client.ts";
+import { EtcdClient } from "../../../support/clients/etcd-client.ts";
 import { checkAsyncProperty, checkProperty, damaged } from "../../../support/property.ts";
-import { flags, writeCreate, ZooKeeperClient } from "../../../support/zookeeper-client.ts";
+import { flags, writeCreate, ZooKeeperClient } from "../../../support/clients/zookeeper-client.ts";
 import { recordedKeys } from "./recorded-keys.ts";
 
 const file = "keys/round-trip";

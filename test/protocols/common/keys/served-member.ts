@@ -1,6 +1,6 @@
 import type { Core } from "../../../../src/serving/contract.ts";
-import { localCore } from "../../../support/local-core.ts";
-import type { LocalMember } from "../../../support/local-member.ts";
+import { localCore } from "../../../support/clusters/local-core.ts";
+import type { LocalMember } from "../../../support/clusters/local-member.ts";
 
 export type ServedMember = LocalMember & { readonly core: Core };
 

@@ -7,7 +7,7 @@ import { listChanges } from "../../../../src/protocols/common/keys/drained-provi
 import { prefixRange } from "../../../../src/state/keyspace/model.ts";
 import { bytes, put, transaction } from "../../../state/keyspace/keys.ts";
 import { Harness } from "../../../state/machine/harness.ts";
-import { aKey } from "../../../support/commands.ts";
+import { aKey } from "../../../support/values/commands.ts";
 
 const bases = ["etcd//rpcx_prod/web/", "etcd//rpcx_test/web/"] as const;
 const id = "tcp@10.0.0.1:80";

@@ -7,7 +7,7 @@ import { policies } from "../../../../src/serving/policy.ts";
 import { noOutput } from "../../../../src/serving/request.ts";
 import { rollcall } from "../../../cli/commands.ts";
 import { withIssuer } from "../../../serving/logins/harness.ts";
-import { aRequest } from "../../../support/local-core.ts";
+import { aRequest } from "../../../support/clusters/local-core.ts";
 import { serveConsul } from "../serve-consul.ts";
 
 afterEach(() => void vi.useRealTimers());

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { linkMarks } from "../../../../src/base/lib/link-marks.ts";
 import { until } from "../../native/harness.ts";
-import { register } from "../../../support/commands.ts";
+import { register } from "../../../support/values/commands.ts";
 import { serveConsul } from "../serve-consul.ts";
 
 test("two machines that register the same id have an instance each, and beats and removals find their own", async () => {

@@ -1,7 +1,7 @@
 /** What Consul's clients find: checks with warnings, nodes, services of other machines, filters and events. */
 
 import { expect, test, vi } from "vitest";
-import { register } from "../../../support/commands.ts";
+import { register } from "../../../support/values/commands.ts";
 import { serveConsul, type Consul } from "../serve-consul.ts";
 
 const beats = { TTL: "10s", Status: "passing" };

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { entriesOf } from "../../../../src/protocols/consul/keys/entry.ts";
 import { countLockDelays, LockDelays } from "../../../../src/protocols/consul/keys/lock-delay.ts";
 import { endFailedSessions } from "../../../../src/protocols/consul/keys/session-data.ts";
-import { aKey } from "../../../support/commands.ts";
+import { aKey } from "../../../support/values/commands.ts";
 import { serveConsul, type Consul } from "../serve-consul.ts";
 
 const lockFlags = "3304740253564472344";

@@ -1,9 +1,9 @@
 /** The members' health in Consul's blocking queries. `test/guarantees/` has it for plain reads. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { onThreeMachines } from "../../../support/member-health.ts";
+import { onThreeMachines } from "../../../support/clusters/member-health.ts";
 import { serveConsul } from "../serve-consul.ts";
-import { advanceDuring, restoreClock, stopClock } from "../../../support/fake-clock.ts";
+import { advanceDuring, restoreClock, stopClock } from "../../../support/time/fake-clock.ts";
 
 beforeEach(stopClock);
 afterEach(restoreClock);

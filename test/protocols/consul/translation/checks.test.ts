@@ -1,7 +1,7 @@
 /** How Consul's check definitions become checks of the registry. `test/member/probes/` runs the probes. */
 
 import { expect, test } from "vitest";
-import { aKey } from "../../../support/commands.ts";
+import { aKey } from "../../../support/values/commands.ts";
 import { serveConsul } from "../serve-consul.ts";
 
 async function definitionOf(Check: object): Promise<unknown> {

@@ -13,9 +13,9 @@ import { finish, type Steps } from "../../../../src/base/lib/steps.ts";
 import { inTurns } from "../../../../src/serving/overload/long-work.ts";
 import { policies } from "../../../../src/serving/policy.ts";
 import { until } from "../../native/harness.ts";
-import type { LocalMember } from "../../../support/local-member.ts";
-import type { Fields } from "../../../support/nacos-client.ts";
-import { aRequest } from "../../../support/local-core.ts";
+import type { LocalMember } from "../../../support/clusters/local-member.ts";
+import type { Fields } from "../../../support/clients/nacos-client.ts";
+import { aRequest } from "../../../support/clusters/local-core.ts";
 import { checkAsyncProperty, damaged } from "../../../support/property.ts";
 import { serveHttp, token } from "../serve-nacos.ts";
 

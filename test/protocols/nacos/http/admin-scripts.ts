@@ -2,8 +2,8 @@
 
 import { hash } from "node:crypto";
 import { expect } from "vitest";
-import type { Fields } from "../../../support/nacos-client.ts";
-import { pollFor } from "../../../support/running-time.ts";
+import type { Fields } from "../../../support/clients/nacos-client.ts";
+import { pollFor } from "../../../support/time/running-time.ts";
 
 type Parameters = Record<string, string>;
 

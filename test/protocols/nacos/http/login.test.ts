@@ -6,7 +6,7 @@ import { unknownStaleMs } from "../../../../src/serving/member.ts";
 import { seal } from "../../../../src/serving/access/temporary-secrets.ts";
 import { failureLimits } from "../../../../src/serving/access/tokens.ts";
 import { versionBefore } from "../../../../src/state/common/versions.ts";
-import { register } from "../../../support/commands.ts";
+import { register } from "../../../support/values/commands.ts";
 import { serveHttp, token } from "../serve-nacos.ts";
 
 const password = "größe +&#?";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { nodesPlace } from "../../../../src/state/registry/model.ts";
-import type { Fields } from "../../../support/nacos-client.ts";
+import type { Fields } from "../../../support/clients/nacos-client.ts";
 import { serveHttp, token } from "../serve-nacos.ts";
 
 test("versions 2 and 3 wrap their data and their errors", async () => {

@@ -7,7 +7,7 @@ import { md5Of } from "../../../../src/protocols/nacos/configurations/stored-con
 import { unknownStaleMs } from "../../../../src/serving/member.ts";
 import { admin, aToken } from "../../../guarantees/world.ts";
 import { serveHttp } from "../serve-nacos.ts";
-import { advanceDuring, restoreClock, stopClock } from "../../../support/fake-clock.ts";
+import { advanceDuring, restoreClock, stopClock } from "../../../support/time/fake-clock.ts";
 
 beforeEach(stopClock);
 afterEach(restoreClock);

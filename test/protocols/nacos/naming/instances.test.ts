@@ -4,11 +4,11 @@ import fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { aWorld } from "../../../guarantees/world.ts";
 import { until } from "../../native/harness.ts";
-import type { LocalMember } from "../../../support/local-member.ts";
-import { NacosClient, type Fields } from "../../../support/nacos-client.ts";
+import type { LocalMember } from "../../../support/clusters/local-member.ts";
+import { NacosClient, type Fields } from "../../../support/clients/nacos-client.ts";
 import { checkAsyncProperty } from "../../../support/property.ts";
 import { serveHttp } from "../serve-nacos.ts";
-import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../../support/fake-clock.ts";
+import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../../support/time/fake-clock.ts";
 
 beforeEach(stopClock);
 afterEach(restoreClock);

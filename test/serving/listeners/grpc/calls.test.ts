@@ -10,7 +10,7 @@ import { putRequest, putResponse } from "../../../../src/protocols/etcd/messages
 import { etcdServer } from "../../../../src/protocols/etcd/server.ts";
 import { stateOf } from "../../../../src/serving/listeners/grpc/ended-calls.ts";
 import { serve, type ServeOptions } from "../../../protocols/native/harness.ts";
-import { EtcdClient, EtcdStream } from "../../../support/etcd-client.ts";
+import { EtcdClient, EtcdStream } from "../../../support/clients/etcd-client.ts";
 
 const put = { key: Buffer.from("a"), value: Buffer.from("1") };
 

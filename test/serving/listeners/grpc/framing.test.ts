@@ -1,7 +1,7 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
 import { MessageReader } from "../../../../src/serving/listeners/grpc/framing.ts";
-import { withPrefix } from "../../../support/grpc-frame.ts";
+import { withPrefix } from "../../../support/clients/grpc-frame.ts";
 
 const texts = ["one", "", "three", "x".repeat(500)];
 const sent = Buffer.concat(texts.map((text) => withPrefix(Buffer.from(text))));

@@ -7,10 +7,10 @@ import { txnRequest, watchRequest, type TxnRequest } from "../../../../src/proto
 import { checkTransaction, partsOf } from "../../../../src/protocols/etcd/transaction.ts";
 import { GrpcError } from "../../../../src/serving/listeners/grpc/errors.ts";
 import { MessageReader, onlyMessage } from "../../../../src/serving/listeners/grpc/framing.ts";
-import { withPrefix } from "../../../support/grpc-frame.ts";
+import { withPrefix } from "../../../support/clients/grpc-frame.ts";
 import type { Message } from "../../../../src/serving/listeners/grpc/protobuf.ts";
-import { txn } from "../../../support/etcd-requests.ts";
-import { LocalMember } from "../../../support/local-member.ts";
+import { txn } from "../../../support/clients/etcd-requests.ts";
+import { LocalMember } from "../../../support/clusters/local-member.ts";
 import { checkAsyncProperty, checkProperty, damaged } from "../../../support/property.ts";
 
 const file = "grpc/fuzz";

@@ -6,7 +6,7 @@ import {
   listenAtOnePort,
   listenersDefault,
 } from "../../../../src/serving/listeners/http/connections/listeners.ts";
-import { waitFor } from "../../../support/wait-for.ts";
+import { waitFor } from "../../../support/time/wait-for.ts";
 import { dial, statusesIn } from "../../../protocols/native/dial.ts";
 import { open, serve, serveNothing, until } from "../../../protocols/native/harness.ts";
 

@@ -8,8 +8,8 @@ import { encodedOnce, type List } from "../../../../src/serving/listeners/http/e
 import { policies } from "../../../../src/serving/policy.ts";
 import { ResponseCache } from "../../../../src/serving/reads/response-cache.ts";
 import { aToken } from "../../../guarantees/world.ts";
-import { register } from "../../../support/commands.ts";
-import { aRequest, localCore } from "../../../support/local-core.ts";
+import { register } from "../../../support/values/commands.ts";
+import { aRequest, localCore } from "../../../support/clusters/local-core.ts";
 
 type Respond = (request: IncomingMessage, list: List) => ReturnType<typeof encodedOnce>;
 

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { compileCache } from "../../../../../test/support/member-process.ts";
+import { compileCache } from "../../../../../test/support/clusters/member-process.ts";
 import type { Site } from "../site.ts";
 import { consulHttp } from "./consul.ts";
 import { addressOf, type Protocol } from "./protocol.ts";

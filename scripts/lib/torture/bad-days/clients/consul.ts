@@ -1,7 +1,7 @@
 /** Imitates Spring Cloud Consul: it registers only once, and does not repeat a heartbeat that has failed. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitFor } from "../../../../../test/support/wait-for.ts";
+import { waitFor } from "../../../../../test/support/time/wait-for.ts";
 import { httpCaller, type Call } from "./http.ts";
 import {
   addressOf,

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventTypes, type KeyValue } from "../../../../../src/protocols/etcd/messages.ts";
-import { EtcdConnection } from "../../../../../test/support/etcd-client.ts";
+import { EtcdConnection } from "../../../../../test/support/clients/etcd-client.ts";
 import { repeat, type Protocol, type Target, urlOf } from "./protocol.ts";
 
 const ttlMs = 10_000;

@@ -1,7 +1,7 @@
 /** Imitates Eureka's Java client: three heartbeats in each lease, and a new registration after a 404. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitFor } from "../../../../../test/support/wait-for.ts";
+import { waitFor } from "../../../../../test/support/time/wait-for.ts";
 import { httpCaller } from "./http.ts";
 import { repeat, type Protocol, urlOf } from "./protocol.ts";
 

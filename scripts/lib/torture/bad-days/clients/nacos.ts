@@ -1,7 +1,7 @@
 /** Imitates Nacos' Java client 2.5: the connection is the sign of life, and a task repeats its request on a new one. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { NacosSession } from "../../../../../test/support/nacos-client.ts";
+import { NacosSession } from "../../../../../test/support/clients/nacos-client.ts";
 import { checkEveryMs } from "../../../bench/nacos-connection.ts";
 import { java } from "../../../bench/nacos-client.ts";
 import { repeat, within, type Protocol, type Target, urlOf } from "./protocol.ts";

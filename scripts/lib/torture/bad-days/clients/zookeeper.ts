@@ -1,7 +1,7 @@
 /** Imitates ZooKeeper's Java client, with the nodes of rpcx. It keeps its session of 30 s until a server ends it. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { flags, ZooKeeperClient } from "../../../../../test/support/zookeeper-client.ts";
+import { flags, ZooKeeperClient } from "../../../../../test/support/clients/zookeeper-client.ts";
 import { repeat, within, type Protocol, type Target } from "./protocol.ts";
 
 const sessionMs = 30_000;

@@ -1,0 +1,33 @@
+/** Certificates for tests, made by openssl in a folder that goes with the test. */
+
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished, TestRunner } from "vitest";
+import { makeCertificates } from "../../../src/cli/access/certificates.ts";
+import type { TlsCredentials } from "../../../src/base/lib/tls-credentials.ts";
+import { needs } from "../needs.ts";
+
+export interface TestCertificates {
+  readonly folder: string;
+  readonly file: (name: string) => string;
+  /** Of a member, or of `client`, as they are now. */
+  readonly of: (name: string) => TlsCredentials & { readonly ca: string };
+}
+
+export function certificatesFor(...ids: readonly string[]): TestCertificates {
+  needs(TestRunner.getCurrentTest()!.context, "openssl");
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-certificates-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  makeCertificates(
+    folder,
+    ids.map((id) => ({ id, hosts: [] })),
+  );
+  const file = (name: string): string => join(folder, name);
+  const read = (name: string): string => readFileSync(file(name), "utf8");
+  return {
+    folder,
+    file,
+    of: (name) => ({ cert: read(`${name}.crt`), key: read(`${name}.key`), ca: read("ca.crt") }),
+  };
+}
