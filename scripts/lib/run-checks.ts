@@ -26,7 +26,7 @@ type Step = {
   readonly tiers?: { readonly [Name in Tier]?: { readonly args?: readonly string[]; readonly env?: object } };
 };
 
-const quickClusters = ["leases", "readme"].map((name) => `real-clusters/${name}.test.ts`);
+const quickClusters = ["features/leases", "manual/readme"].map((name) => `real-clusters/${name}.test.ts`);
 
 /** The quick tests leave out these unit test files. */
 const longFiles = [

@@ -1,9 +1,9 @@
-/** What each protocol tells a client that is older than a restore. `real-clusters/worst-day.test.ts` has the whole day. */
+/** What each protocol tells a client that is older than a restore. `real-clusters/restores/worst-day.test.ts` has the whole day. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { firstLeaseOf, linkSessionsPath } from "../../src/base/lib/link-marks.ts";
 import { continueAfterRestore } from "../../src/state/machine/restore.ts";
-import { ask } from "../real-clusters/worst-day/program.ts";
+import { ask } from "../real-clusters/restores/worst-day/program.ts";
 import { EtcdClient } from "../support/clients/etcd-client.ts";
 import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import { aWorld, type Protocol } from "./world.ts";

@@ -1,4 +1,4 @@
-// scripts/prune-libraries.ts on a small tree. real-clusters/installed.test.ts runs the pruned archive.
+// scripts/prune-libraries.ts on a small tree. real-clusters/packages/installed.test.ts runs the pruned archive.
 
 import { spawnSync } from "node:child_process";
 import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -11,8 +11,8 @@ import { nacosRoutes } from "../../src/protocols/nacos/http/routes.ts";
 import { storeEndpoints, endpoints } from "../../src/protocols/native/endpoints.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { serve } from "../protocols/native/harness.ts";
-import { rows } from "../real-clusters/contract-steps.ts";
-import { writeLists } from "../real-clusters/odd-values/writes.ts";
+import { rows } from "../real-clusters/features/contract-steps.ts";
+import { writeLists } from "../real-clusters/features/odd-values/writes.ts";
 import { Contract } from "../support/contract.ts";
 
 /** Routes that need no write of their own in `writes.ts`. */
@@ -27,7 +27,7 @@ const leftOut = [
   /\/configurations\/import/,
 ];
 
-test("every route that writes has a valid write in real-clusters/odd-values/writes.ts", async () => {
+test("every route that writes has a valid write in real-clusters/features/odd-values/writes.ts", async () => {
   const etcd = Object.entries(jsonPaths).map(([path, name]) => ({
     title: `POST ${path}`,
     ...methods.get(name)!,
@@ -52,10 +52,10 @@ test("every route that writes has a valid write in real-clusters/odd-values/writ
   expect(missing).toEqual([]);
 });
 
-test("every documented call is in real-clusters/contract-steps.ts", async () => {
+test("every documented call is in real-clusters/features/contract-steps.ts", async () => {
   const contract = new Contract((await (await serve()).get("/openapi.json")).json);
   const asked = rows("web", "").map(({ method, path }) => `${method} ${contract.templateOf(path)}`);
-  // real-clusters/disaster.test.ts makes a backup.
+  // real-clusters/restores/disaster.test.ts makes a backup.
   const elsewhere = ["GET /v1/cluster/backup"];
   expect(contract.calls.length).toBeGreaterThan(50);
   expect(contract.calls.filter((call) => !asked.includes(call) && !elsewhere.includes(call))).toEqual([]);

@@ -6,7 +6,7 @@
 import { registerHooks } from "node:module";
 import { plant } from "./plant.ts";
 import { mutants } from "./mutants.ts";
-import { sessionsGoOn } from "../../real-clusters/worst-day/bugs.ts";
+import { sessionsGoOn } from "../../real-clusters/restores/worst-day/bugs.ts";
 
 const name = process.env["PLANTED_MUTANT"];
 const mutant = [...mutants, sessionsGoOn].find((each) => each.name === name);
