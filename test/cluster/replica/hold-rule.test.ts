@@ -79,21 +79,57 @@ function cutOff(settings: Partial<ServiceSettings> = {}): Shop {
   return shop;
 }
 
-test("the example of the README goes as it says", () => {
+/** The example of the manual at 12:00:10. Its 12:00:00 is second 6. */
+function afterLossOfRack(): Shop {
   const shop = shopOf([...pods("cart", 6), ...pods("pay", 3), "mail1"]);
   shop.silence(...pods("cart", 3), ...pods("pay", 2), "mail1");
   shop.run(10);
+  return shop;
+}
+
+test("the manual's example: the pods are removed at the times of the picture", () => {
+  const shop = afterLossOfRack();
   expect(shop.ids("cart")).toEqual(pods("cart", 3, 4));
   expect([shop.heldOf("pay1"), shop.heldOf("mail1")]).toMatchObject([
     { cause: "silence", heardAt: 6_000, until: 66_000 },
     { cause: "silence", heardAt: 6_000, until: 306_000 },
   ]);
+  shop.run(50);
+  expect([shop.ids("pay"), shop.ids("mail")]).toEqual([["pay3"], ["mail1"]]);
+  shop.run(240);
+  expect(shop.ids("mail")).toEqual([]);
+});
+
+test("the manual's example: new pods end the holds", () => {
+  const shop = afterLossOfRack();
+  shop.run(10);
   shop.start("mail2");
-  shop.run(5);
+  shop.run(1);
   expect([shop.ids("mail"), shop.ids("pay")]).toEqual([["mail2"], pods("pay", 3)]);
+  shop.run(4);
   shop.start("pay4");
   shop.run(1);
   expect(shop.ids("pay")).toEqual(["pay3", "pay4"]);
+});
+
+test("the manual's example: a stall of 4 s delays an expiry by 4 s", () => {
+  const shop = shopOf(pods("cart", 2));
+  shop.silence("cart1");
+  shop.run(4);
+  shop.trouble({ cause: "slow", member: null }, 6_000);
+  shop.run(9);
+  expect(shop.ids("cart")).toEqual(pods("cart", 2));
+  shop.run(1);
+  expect(shop.ids("cart")).toEqual(["cart2"]);
+});
+
+test("the manual's example: protection holds three of eight instances for a minute", () => {
+  const shop = shopOf(pods("search", 10));
+  shop.silence(...pods("search", 8));
+  shop.run(59);
+  expect(shop.ids("search")).toHaveLength(5);
+  shop.run(1);
+  expect(shop.ids("search")).toHaveLength(2);
 });
 
 test("a held instance is marked once, protects its list across a restart, and loses the mark when it is heard", () => {
