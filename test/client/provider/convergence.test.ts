@@ -165,6 +165,14 @@ test("an operator's drain and weight outlast health, and the program's own `up` 
   expect(await listed()).toMatchObject({ status: "up", weight: 7 });
 });
 
+test("the program's own `up` does not end an override", async () => {
+  const { registry, listed, ask } = await start();
+  const self = await registry.register(web);
+  await ask("PUT", "/v1/services/web/instances/w1/override", { body: { status: "down", reason: "disk" } });
+  await self.update({ status: "up" });
+  expect(await listed()).toMatchObject({ status: "down" });
+});
+
 test("an instance that stops does not come up again with its health", async () => {
   const { registry, pass, listed } = await start();
   let isHealthy = false;

@@ -58,6 +58,8 @@ test.each<[string, Requester, readonly number[], number]>([
   ["a program that has read once", client(), [], 35],
   ["a program that polls every second", client(), [1, 1], 35],
   ["a program that polls every two minutes", client(), [120, 120], 125],
+  ["a program that polls every ten minutes", client(), [600, 600], 605],
+  ["a program that polls less often than that", client(), [660, 660], 35],
   ["a program that reads now and then", client(), [100, 300], 35],
   ["a DNS client", client({ protocol: "dns" }), [0], 10],
   ["curl in a loop", curl, [3], 8],

@@ -30,6 +30,16 @@ test("a member that is behind closes connections only if another one is better o
   expect(await afterReadAndWrite()).toEqual(["close", "close"]);
 });
 
+test("a read that cannot state its age fails at a member that is behind, but not at one that only cannot forward", async () => {
+  const { follower } = await aWorld(["eureka"]);
+  const statuses = [];
+  for (const kind of ["behind", "cannotForward"] as const) {
+    follower.member.givenDownReason = { kind, isOtherBetter: true };
+    statuses.push((await follower.ask("GET", "/eureka/apps")).status);
+  }
+  expect(statuses).toEqual([503, 200]);
+});
+
 test("idle HTTP and gRPC connections are closed, so that the next heartbeat goes to a better member", async () => {
   const { member, ports } = await aFollower();
   const [http, grpc] = [connect(ports[0]!, "127.0.0.1"), connectHttp2(`http://127.0.0.1:${ports[0]}`)];

@@ -88,6 +88,16 @@ test("an election sends nobody away; a member that stays without a leader does, 
   expect(returned).toEqual(["cutOff"]);
 });
 
+test("a watch that stays without a leader ends once another member is known to serve", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { core, member } = localCore();
+  const watch = subscribe(core, null, { staysWithoutLeader: true });
+  member.givenDownReason = { kind: "cutOff", isOtherBetter: true };
+  vi.advanceTimersByTime(1_000);
+  expect(watch).toEqual(["cutOff"]);
+});
+
 test("a long poll is refused when its token is removed", async () => {
   const { core } = localCore({ tokens: [aToken("a"), aToken("b")] });
   const caller = core.identify(aRequest(new PassThrough(), "a"), policies.discover);

@@ -152,6 +152,18 @@ test("protection counts an instance only while it is down, whether a check or it
   }
 });
 
+test.for([
+  [599, 10],
+  [600, 20],
+  [1_800, 60],
+] as const)("a check of 10 s that has failed for %i s is probed every %i s", ([failed, interval]) => {
+  const harness = passing(["a"]);
+  harness.ok(report("a", "tcp", "critical"));
+  harness.pass(failed * 1_000);
+  const { result } = harness.find(aKey("a")).checks[0]!;
+  expect(intervalOf(tcpCheck(), result, harness.now)).toBe(interval * 1_000);
+});
+
 test("an unchanged registration restores the interval of a check that has failed for long, and only then is a change", () => {
   const harness = passing(["a"]);
   harness.ok(report("a", "tcp", "critical"));
