@@ -9,6 +9,7 @@
 
 import { rollcall } from "../../../base/lib/own-command.ts";
 import type { AppliedBatch } from "../../../state/machine/apply.ts";
+import { assert } from "../../raft/assert.ts";
 import { idOf } from "../../raft/entry.ts";
 import type { Entry, LogBase } from "../../raft/types.ts";
 import { UnknownCommandError, decodeEntry } from "../../../state/machine/command-codec.ts";
@@ -96,6 +97,7 @@ export class Applier {
   /** Applies a page of entries and reports that to Raft. Only from within a turn. */
   apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
+      assert(entry.index === this.#base.last.index + 1, "each entry follows the last applied one");
       const results = this.#applyOne(entry);
       this.#stateHashes.applied(entry, this.#base.clusterTime, this.#registry);
       this.#base = advance(this.#base, entry);
@@ -113,6 +115,7 @@ export class Applier {
 
   /** Continues from an installed snapshot. The outcome of proposals below it is then unknown. */
   replace(registry: Machine, base: LogBase): void {
+    assert(base.last.index > this.#base.last.index, "a snapshot raises the applied index");
     const before = this.#registry.revision;
     this.#registry = registry;
     this.#base = base;

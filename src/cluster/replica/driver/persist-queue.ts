@@ -6,6 +6,7 @@
  * again until they succeed. Any other failure ends this member's part in the cluster.
  */
 
+import { assert } from "../../raft/assert.ts";
 import type { Effect } from "../../raft/io.ts";
 import type { Message } from "../../raft/messages.ts";
 import type { Measurements } from "../leadership/measurements.ts";
@@ -94,7 +95,8 @@ export class PersistQueue {
 
   #finished(job: PersistJob, startedAtMs: number): void {
     const { clock } = this.#options.ports;
-    this.#unfinished.shift();
+    const oldest = this.#unfinished.shift();
+    assert(job === oldest, "the log finishes writes in their order");
     this.#durableSeq = job.seq;
     this.#writtenAtMs = clock.monotonicMs();
     this.#options.observer.persisted(

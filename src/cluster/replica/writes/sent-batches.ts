@@ -6,6 +6,7 @@
 import { labelEnvelope } from "../../../state/machine/batch-label.ts";
 import { encodeCommands } from "../../../state/machine/command-codec.ts";
 import type { CommandBatch, CommandResult } from "../../../state/machine/commands.ts";
+import { assert } from "../../raft/assert.ts";
 import type { Entry, EntryId, Index, NodeId, Term } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { PeerOutcome } from "../ports.ts";
@@ -86,6 +87,7 @@ export class SentBatches {
   /** Only from within a turn. `nowMs` is before the owner's deadline. */
   send(leader: NodeId, { version, envelopes }: CommandBatch, owner: BatchOwner, nowMs: number): void {
     const { term } = this.#driver.core;
+    assert((this.#open.at(-1)?.term ?? 0) <= term, "the terms of open batches never decrease");
     const number = (this.#lastNumber += 1);
     const labelled = { version, envelopes: [...envelopes, labelEnvelope({ sender: this.#sender, number })] };
     const payload = encodeCommands(labelled);
@@ -165,7 +167,9 @@ export class SentBatches {
   }
 
   #decide(batch: SentBatch, outcome: BatchOutcome): void {
-    this.#open.splice(this.#open.indexOf(batch), 1);
+    const place = this.#open.indexOf(batch);
+    assert(place >= 0, "a batch is decided once");
+    this.#open.splice(place, 1);
     batch.owner.decided(outcome);
   }
 }

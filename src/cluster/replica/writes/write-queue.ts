@@ -8,6 +8,7 @@
 
 import type { RollcallError } from "../../../base/lib/errors.ts";
 import type { InBag } from "../../../base/lib/bag.ts";
+import { assert } from "../../raft/assert.ts";
 import type { CommandResult, Envelope } from "../../../state/machine/commands.ts";
 import { commandCount, hasPriority } from "../../../state/machine/command-facts.ts";
 
@@ -102,6 +103,7 @@ export class WriteQueue {
 
   /** To be called once for each added write, when it has its response. */
   release({ envelope, bytes }: PendingWrite): void {
+    assert(this.#openWrites > 0, "a write is released once");
     this.#openWrites -= 1;
     this.#openBytes -= bytes;
     if (!hasPriority(envelope.command)) this.#openOrdinary -= 1;

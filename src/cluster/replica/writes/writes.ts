@@ -8,6 +8,7 @@
 import { measureEnvelope } from "../../../state/machine/command-codec.ts";
 import { Bag } from "../../../base/lib/bag.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
+import { must } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Command, CommandResult } from "../../../state/machine/commands.ts";
 import type { Upgrades } from "../members/upgrades.ts";
@@ -195,8 +196,7 @@ export class Writes {
       this.#isLeaderOverloaded = writes.every(({ envelope }) => hasPriority(envelope.command));
     const respond = (isClientWrite: boolean): void => {
       writes.forEach((write, position) => {
-        const result = results[position];
-        if (result === undefined) throw new Error(`entry ${index} has too few results`);
+        const result = must(results[position], "each write of a committed batch has a result");
         if (write.isClientWrite === isClientWrite) this.#respondToSent(write, { kind: "result", result });
       });
     };
