@@ -1,11 +1,13 @@
+import { once } from "node:events";
 import { Agent, createServer } from "node:http";
 import { connect, type AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { connectionLimits } from "../../../../src/serving/listeners/http/http-server.ts";
 import {
   listenAtOnePort,
-  listenersDefault,
+  listenersPerPort,
 } from "../../../../src/serving/listeners/http/connections/listeners.ts";
+import { advanceDuring, restoreClock, stopClock } from "../../../support/time/fake-clock.ts";
 import { waitFor } from "../../../support/time/wait-for.ts";
 import { dial, statusesIn } from "../../../protocols/native/dial.ts";
 import { open, serve, serveNothing, until } from "../../../protocols/native/harness.ts";
@@ -28,7 +30,7 @@ test("a member does not share a port with another member", async () => {
 });
 
 test("several sockets listen at one port, and each can serve a client", async () => {
-  const servers = Array.from({ length: listenersDefault }, () => createServer((_, answer) => answer.end()));
+  const servers = Array.from({ length: listenersPerPort }, () => createServer((_, answer) => answer.end()));
   onTestFinished(() => servers.forEach((server) => server.close()));
   const { port } = await listenAtOnePort(servers, { host: "127.0.0.1", port: 0 });
   expect(servers.map((server) => (server.address() as AddressInfo).port)).toEqual(servers.map(() => port));
@@ -123,11 +125,30 @@ test("a stopping server answers open requests, accepts no new connections, and e
   await stopped;
 });
 
-test("a stopping server closes idle connections at once, and all others at the deadline", async () => {
+test("a stopping server closes an idle connection at once, while a write is still open", async () => {
   const { server, port, member, register } = await serve();
   const agent = new Agent({ keepAlive: true });
   onTestFinished(() => agent.destroy());
-  (await open({ port, path: "/livez", agent })).resume();
+  const response = await open({ port, path: "/livez", agent });
+  const idle = response.socket;
+  await once(response.resume(), "end");
+  member.held = [];
+  const write = register("b");
+  await until(() => member.held?.length === 1);
+  expect(idle.closed).toBe(false);
+
+  // With the clock stopped, no timeout can close the connection instead.
+  stopClock();
+  onTestFinished(restoreClock);
+  const stopped = server.stop(10_000);
+  await once(idle, "close");
+  member.release();
+  expect((await write).status).toBe(201);
+  await advanceDuring(stopped);
+});
+
+test("a stopping server closes a connection with an open request at the deadline", async () => {
+  const { server, member, register } = await serve();
   member.held = [];
   const write = register("b").catch((error: unknown) => (error as Error).message);
   await until(() => member.held?.length === 1);

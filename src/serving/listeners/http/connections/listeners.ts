@@ -15,7 +15,7 @@ import { queueLength } from "../../../overload/accept-queues.ts";
  * How many connections are accepted in one round. Each costs about as much as a small request, so more would
  * only make rounds longer. Only Linux spreads the connections of one port.
  */
-export const listenersDefault = process.platform === "linux" ? 8 : 1;
+export const listenersPerPort = process.platform === "linux" ? 8 : 1;
 
 interface Address {
   readonly host: string;
