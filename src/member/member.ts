@@ -408,7 +408,7 @@ export class Member {
     this.#replica = replica;
     bootstrap.setReplica(replica);
     this.#metrics.sampleWith(() => sampleOf(replica, this.#network));
-    const rejoining = new Rejoining(replica, this.#network, this.#logger);
+    const rejoining = new Rejoining(replica, this.#network, nodeClock, this.#logger);
     this.#rejoining = rejoining;
     const stopWaiting = this.#serveWithState(replica);
     this.#network.start(clusterId, replica);
@@ -418,9 +418,8 @@ export class Member {
     // At once, because a member that is the only voter stands for election with its first tick.
     replica.tick();
     const stopTicks = every(tickMs, () => replica.tick());
-    void rejoining.tick(nodeClock.monotonicMs());
     const stopRejoining = every(rejoiningTickMs, () =>
-      rejoining.isOver ? stopRejoining() : void rejoining.tick(nodeClock.monotonicMs()),
+      rejoining.isOver ? stopRejoining() : void rejoining.tick(),
     );
     const garbage = new Garbage(replica);
     const stopCollections = every(garbageTickMs, () => garbage.tick());

@@ -7,7 +7,7 @@
 import { clientsCheckName } from "../api/diagnosis/member.ts";
 import type { ReadinessCheck } from "../api/types.ts";
 import type { Logger } from "../base/observability/logger.ts";
-import type { PeerView } from "../cluster/replica/ports.ts";
+import type { Clock, PeerView } from "../cluster/replica/ports.ts";
 import type { Replica } from "../cluster/replica/replica.ts";
 import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 import { unknownStaleMs } from "../serving/member.ts";
@@ -23,19 +23,19 @@ type OwnReplica = Pick<Replica, "id" | "isLeader" | "status" | "staleMs" | "admi
 export class Rejoining {
   readonly #replica: OwnReplica;
   readonly #network: Pick<HttpPeerNetwork, "isConnectedBothWays">;
+  readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #logger: Logger;
   /** The members that do not respond to the leader. Waiting for them would not make the cluster safer. */
   #down: ReadonlySet<string> = new Set();
   #caughtUpAtMs: number | null = null;
   readonly #clients = new ReturningClients();
-  /** As of the last tick. */
-  #nowMs = 0;
   #isConnected = false;
   #isOver = false;
 
-  constructor(replica: OwnReplica, network: Pick<HttpPeerNetwork, "isConnectedBothWays">, logger: Logger) {
+  constructor(replica: OwnReplica, network: Pick<HttpPeerNetwork, "isConnectedBothWays">, clock: Pick<Clock, "monotonicMs">, logger: Logger) {
     this.#replica = replica;
     this.#network = network;
+    this.#clock = clock;
     this.#logger = logger;
   }
 
@@ -59,9 +59,9 @@ export class Rejoining {
     ];
   }
 
-  async tick(nowMs: number): Promise<void> {
-    this.#nowMs = nowMs;
+  async tick(): Promise<void> {
     if (this.isOver || !this.#hasCaughtUp) return;
+    const nowMs = this.#clock.monotonicMs();
     this.#caughtUpAtMs ??= nowMs;
     if (!this.#isConnected && nowMs - this.#caughtUpAtMs >= rejoiningMsMax) {
       this.#isOver = true;
@@ -94,6 +94,6 @@ export class Rejoining {
 
   #haveClientsSettled(): boolean {
     const latest = this.#votersToWaitFor.map((id) => this.#replica.latestReportOf(id));
-    return this.#clients.haveSettled(latest, this.#nowMs);
+    return this.#clients.haveSettled(latest, this.#clock.monotonicMs());
   }
 }

@@ -15,9 +15,12 @@ function aCluster(members = 3) {
   const readinessOf = (self: string) => {
     const isConnectedBothWays = (id: string): boolean =>
       cluster.running.includes(id) && cluster.canDial(id, self) && cluster.canDial(self, id);
-    const rejoining = new Rejoining(cluster.replica(self), { isConnectedBothWays }, silentLogger);
-    return async (nowMs = 0): Promise<string> => {
-      const ticked = rejoining.tick(nowMs);
+    let nowMs = 0;
+    const clock = { monotonicMs: () => nowMs };
+    const rejoining = new Rejoining(cluster.replica(self), { isConnectedBothWays }, clock, silentLogger);
+    return async (atMs = 0): Promise<string> => {
+      nowMs = atMs;
+      const ticked = rejoining.tick();
       cluster.time.runFor(1_100);
       await ticked;
       return rejoining.checks()[0]?.detail ?? "ready";

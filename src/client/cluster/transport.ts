@@ -12,7 +12,7 @@ import type { Readable } from "node:stream";
 import type * as Tls from "node:tls";
 import { cleanToken, tokenRule } from "../../base/lib/access-token.ts";
 import { connectionFailure } from "../../base/lib/connection-failure.ts";
-import { afterListening, backgroundClock, clock as systemClock, type Clock } from "../lib/clock.ts";
+import { responseTimeout, backgroundClock, clock as systemClock, type Clock } from "../lib/clock.ts";
 import { Deadline, until } from "../lib/waiting.ts";
 
 /**
@@ -197,7 +197,7 @@ export class HttpTransport implements Transport {
         agent: this.#agentFor(isSecure),
         ...(signal === undefined ? {} : { signal }),
       });
-      const disarm = afterListening(this.#clock, exchange.timeoutMs, () => {
+      const disarm = responseTimeout(this.#clock, exchange.timeoutMs, () => {
         const seconds = ((this.#clock.now() - startedAt) / 1_000).toFixed(1);
         const reason = sent
           ? `accepts connections, but has been silent for ${seconds} s`

@@ -5,7 +5,7 @@
  */
 
 import { fullJitter } from "../../base/lib/backoff.ts";
-import { afterListening, sleep } from "../lib/clock.ts";
+import { responseTimeout, sleep } from "../lib/clock.ts";
 import { behindMsMax, sourceOf, type ClusterClient } from "../cluster/cluster-client.ts";
 import { errorFromResponse, RegistryError } from "../errors.ts";
 import { revisionOf, watchPath } from "../cluster/paths.ts";
@@ -85,7 +85,7 @@ export async function* watch(
     }
     // One failure is most often a member that was stopped, so another is asked at once.
     members.failed(server);
-    // Before the pause, which can outlast the rest of a member that is stopping.
+    // Before the pause, because the backoff of a stopping member can end during it.
     server = members.pick();
     failures += 1;
     if (failures > 1) pauseMs += fullJitter(failures - 1, reconnectBounds, random);
@@ -113,7 +113,7 @@ async function* connection(
     let cancel = (): void => {};
     const heard = (): void => {
       cancel();
-      cancel = afterListening(clock, idleTimeoutMs, () => {
+      cancel = responseTimeout(clock, idleTimeoutMs, () => {
         const reason = `silent for ${idleTimeoutMs} ms`;
         response.body.destroy(new TransportError("timeout", exchange, reason, true));
       });

@@ -69,7 +69,7 @@ const listeningSteps = 4;
  * A timeout for a member's response. It runs in steps, so that a busy process reads what has arrived before it gives up.
  * Otherwise that process would drop sound connections, and their handshakes would make it busier still.
  */
-export function afterListening(clock: Clock, ms: number, run: () => void): Cancel {
+export function responseTimeout(clock: Clock, ms: number, run: () => void): Cancel {
   let cancel: Cancel;
   const wait = (steps: number): void => {
     cancel = clock.after(ms / listeningSteps, steps > 1 ? () => wait(steps - 1) : run);

@@ -50,6 +50,15 @@ test("the rest leave at once when no other member can take them", async () => {
   expect([endsMs.length, endsMs.at(-1)]).toEqual([1_000, 1_000]);
 });
 
+test("a subscription that opens during the hand-over is handed over too", async () => {
+  const { core } = localCore();
+  subscribe(core, 1_000);
+  let lateMs: readonly number[] = [];
+  setTimeout(() => (lateMs = subscribe(core, 1)), 950);
+  await Promise.all([core.handOver(5_000), vi.advanceTimersByTimeAsync(10_000)]);
+  expect(lateMs).toEqual([50]);
+});
+
 test("a member that has closed its ports reports a backlog, so that the leader holds its providers", async () => {
   const { core, member } = localCore();
   const hasBacklog = () => member.servingReports().get(member.id)!.hasBacklog;
