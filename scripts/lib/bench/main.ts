@@ -53,8 +53,8 @@ It is 2 if the benchmark could not be run to its end.
                  --count INSTANCES (10000)  --seconds N (10, of rest before and during each idle measurement)
                  --minutes N (3, of rest before the last one)  --commit COMMIT (the working copy)
   same-client  one client library on the real server and on Rollcall's port for it. Needs Go, and that server
-                 --protocol etcd|zookeeper|consul|native|bare-grpc (etcd)  --etcd PATH (etcd)
-                 native: our API against etcd's. bare-grpc: in place of Rollcall, node:http2 with fixed responses
+                 --protocol etcd|zookeeper|consul|native (etcd)  --etcd PATH (etcd)
+                 native: our API against etcd's
                  --seconds N (5)  --rounds N (3)  --requests KIND@CLIENTS,...
                  ZooKeeper's pipeline@64 is one session with 64 creates in flight
   compare      same-client --protocol native
@@ -68,7 +68,7 @@ It is 2 if the benchmark could not be run to its end.
   links        a link that copies from a second cluster: the first copy, the delay of a change, memory, idle cost
                  --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time
-                 --clients N (10000)  --seconds N (20)  --protocol bare-grpc (as above)
+                 --clients N (10000)  --seconds N (20)
   killed-provider  how long a killed provider stays at its consumers, in each protocol. It takes three minutes
                  --rounds N (5, providers that are killed)
   reconnect    how long many subscribers need to be current again after their member, the leader, is killed

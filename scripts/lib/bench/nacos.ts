@@ -1,10 +1,7 @@
 // Many clients of Nacos 2 on one member. Each has its own connection, provides an instance, and follows a service.
 // While nothing changes they only send their health checks; then instances change, and all subscribers are notified.
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { grpcPortOffset } from "../../../src/protocols/nacos/grpc/server.ts";
 import { freePortRun } from "../../../test/support/machine/free-ports.ts";
 import { BenchCluster, residentBytes, toMiB } from "./cluster.ts";
@@ -25,24 +22,12 @@ export async function nacos(options: Readonly<Record<string, string | undefined>
   const count = Number(options["clients"] ?? 10_000);
   const seconds = Number(options["seconds"] ?? 20);
   const port = await freePortRun([0, grpcPortOffset]);
-  if (options["protocol"] === "bare-grpc") return runBare(port, count, seconds);
   const flags = { "nacos-listen": `127.0.0.1:${port}` };
   const cluster = await BenchCluster.start({ members: 1, flags });
   try {
     await run(cluster.members[0]!.pid, port + grpcPortOffset, count, seconds);
   } finally {
     await cluster.end();
-  }
-}
-
-async function runBare(port: number, count: number, seconds: number): Promise<void> {
-  const script = fileURLToPath(new URL("bare-grpc.ts", import.meta.url));
-  const server = spawn(process.execPath, [script, String(port)], { stdio: ["ignore", "pipe", "inherit"] });
-  try {
-    await once(server.stdout, "data");
-    await run(server.pid!, port, count, seconds);
-  } finally {
-    server.kill();
   }
 }
 
