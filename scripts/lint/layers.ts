@@ -185,6 +185,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   agent: {
     imports: [
       "client/provider/own-address.ts",
+      "protocols/consul/agent-api/worst-status.ts",
       "protocols/consul/translation/check-definitions.ts",
       "protocols/consul/translation/definition-fields.ts",
       "protocols/consul/filter",

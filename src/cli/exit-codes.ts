@@ -50,3 +50,7 @@ const byStatus: Readonly<Record<number, number>> = {
 export function exitCodeOf(status: number, outcome: string | null): number {
   return outcome === "unknown" ? exitCodes.unknown : (byStatus[status] ?? exitCodes.failed);
 }
+
+export function usageFailure(message: string): CommandFailure {
+  return new CommandFailure(exitCodes.usage, message);
+}

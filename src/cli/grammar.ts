@@ -5,7 +5,7 @@
 
 import type { Option } from "commander";
 import { rollcall } from "../base/lib/own-command.ts";
-import { CommandFailure, exitCodes } from "./exit-codes.ts";
+import { CommandFailure, exitCodes, usageFailure } from "./exit-codes.ts";
 
 /** For each verb, the command that does it. */
 interface Noun {
@@ -61,12 +61,12 @@ export function preferredArguments(args: readonly string[], globals: readonly Op
   // The parser would read Consul's -node=a as -n ode=a, and -syslog as the server "yslog".
   const ofConsul = args.find((arg, i) => /^-[a-z]{2}/.test(arg) && args[i - 1] !== "--token");
   if (words[0] === "agent" && ofConsul !== undefined)
-    throw usage(
+    throw usageFailure(
       `${ofConsul.split("=")[0]} has one dash, as in Consul. The agent's flags have two, such as --config-dir, and --help lists them.`,
     );
   // In psql and redis-cli, -h names a host. Help and status 0 would hide that nothing was done.
   if (own.some((arg, i) => arg === "-h" && /^[^-]/.test(own[i + 1] ?? "")))
-    throw usage("-h asks for help, and takes no value. Did you mean --host, or --server?");
+    throw usageFailure("-h asks for help, and takes no value. Did you mean --host, or --server?");
   if (words.length === 1 && own.some((arg) => arg === "--help" || arg === "-h"))
     return verbs.has(words[0]!) ? ["--help"] : [pluralOf(words[0]!) ?? words[0]!, "--help"];
   return [...preferredWords(words), ...flags, ...rest];
@@ -80,7 +80,7 @@ export function preferredWords(words: readonly string[]): readonly string[] {
     // kubectl also takes NOUN/NAME.
     const [, word = "", name] = /^([^/]*)(?:\/(.+))?$/s.exec(second ?? "") ?? [];
     const plural = pluralOf(word);
-    if (plural === undefined) throw usage(`${first} needs one of these nouns: ${nounNames.join(", ")}.`);
+    if (plural === undefined) throw usageFailure(`${first} needs one of these nouns: ${nounNames.join(", ")}.`);
     return commandFor(plural, leadingVerb, name === undefined ? names : [name, ...names]);
   }
   const plural = pluralOf(first);
@@ -100,7 +100,7 @@ function commandFor(plural: string, verb: Verb, names: readonly string[]): reado
   const noun = nouns[plural]!;
   const command = noun[verb === "get" && names.length < (noun.nameWords ?? 1) ? "list" : verb];
   if (command === undefined)
-    throw usage(
+    throw usageFailure(
       verb === "get"
         ? `There is no command that shows one of the ${plural}. ${rollcall} ${plural} lists all.`
         : `There is no command that deletes ${plural}.`,
@@ -147,8 +147,4 @@ function leadingWords(
 /** Its value may be attached, as in -ojson and --output=json. Undefined if the argument is no option. */
 export function flagIn(arg: string): string | undefined {
   return /^(--[^=]*|-.)/s.exec(arg)?.[0];
-}
-
-function usage(message: string): CommandFailure {
-  return new CommandFailure(exitCodes.usage, message);
 }

@@ -12,6 +12,7 @@ import { register } from "../../../test/support/values/commands.ts";
 import { freePorts } from "../../../test/support/machine/free-ports.ts";
 import { MemberProcess } from "../../../test/support/clusters/member-process.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
+import { ended } from "../../../test/support/clusters/storage-done.ts";
 
 const perEntry = 500;
 const ttlMs = 86_400_000;
@@ -113,10 +114,4 @@ async function fill(
     await ended((done) => log.persist({ hardState: null, truncateAfter: null, entries }, done));
   }
   await storage.close();
-}
-
-export function ended(start: (done: StorageDone) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((failure) => (failure === null ? resolve() : reject(new Error(failure.message))));
-  });
 }

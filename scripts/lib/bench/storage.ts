@@ -7,7 +7,8 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/cluster/raft/assert.ts";
 import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
-import { bigMember, ended } from "./big-member.ts";
+import { ended } from "../../../test/support/clusters/storage-done.ts";
+import { bigMember } from "./big-member.ts";
 import { endMembers, metric, residentBytes, toMiB, untilReady } from "./cluster.ts";
 import { reportLimit } from "./verdict.ts";
 

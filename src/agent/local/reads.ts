@@ -2,6 +2,7 @@
 
 import { isIP } from "node:net";
 import { within } from "../../cluster/runtime/node-runtime.ts";
+import { httpStatuses, worstOf } from "../../protocols/consul/agent-api/worst-status.ts";
 import { durationMs, durationText } from "../../protocols/consul/go-formats/values.ts";
 import { isMonitor } from "../../serving/access/rights.ts";
 import { must, nodesResource, plain, resourceOf, serviceFor, type Call } from "./call.ts";
@@ -69,14 +70,6 @@ export async function service(call: Call): Promise<LocalResponse> {
     { ...serviceJson(call, found), ContentHash: hash() },
     { "X-Consul-ContentHash": hash() },
   );
-}
-
-/** From the worst to the best, with the HTTP status that load balancers get. */
-const httpStatuses = { maintenance: 503, critical: 503, warning: 429, passing: 200 } as const;
-type Health = keyof typeof httpStatuses;
-
-function worstOf(all: readonly string[]): Health {
-  return (Object.keys(httpStatuses) as Health[]).find((health) => all.includes(health)) ?? "passing";
 }
 
 export function healthById(call: Call): LocalResponse {

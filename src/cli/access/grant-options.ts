@@ -10,7 +10,7 @@ import {
   type AccessToken,
   type Grant,
 } from "../../base/lib/access-token.ts";
-import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { CommandFailure, exitCodes, usageFailure } from "../exit-codes.ts";
 import type { GlobalOptions } from "../global-options.ts";
 
 type Selected = Omit<Grant, "right">;
@@ -62,9 +62,9 @@ export function allowedBy(command: Command): Omit<AccessToken, "name" | "sha256"
       grants.push({ right, on: "configurations", namespace, prefix: "" });
   if (rights.length > 0) return { rights, namespace, servicePrefix, ...(grants.length > 0 && { grants }) };
   if (servicePrefix !== null)
-    throw usage(`--service-prefix limits --rights. Use --write services:${servicePrefix} instead.`);
+    throw usageFailure(`--service-prefix limits --rights. Use --write services:${servicePrefix} instead.`);
   if (grants.length === 0)
-    throw usage("Say what the token may do, such as --read services --write services:shop-.");
+    throw usageFailure("Say what the token may do, such as --read services --write services:shop-.");
   return { rights, namespace: null, servicePrefix, grants };
 }
 
@@ -74,12 +74,8 @@ function namespaceOf(command: Command): string | null {
   if (command.getOptionValueSourceWithGlobals("namespace") !== "cli") return onlyNamespace;
   const { namespace } = command.optsWithGlobals<GlobalOptions>();
   if ((onlyNamespace ?? namespace) !== namespace)
-    throw usage("--namespace and --only-namespace name two namespaces. Give one.");
+    throw usageFailure("--namespace and --only-namespace name two namespaces. Give one.");
   return namespace;
-}
-
-function usage(message: string): CommandFailure {
-  return new CommandFailure(exitCodes.usage, message);
 }
 
 function selectorsIn(text: string, before: readonly Selected[] = []): readonly Selected[] {

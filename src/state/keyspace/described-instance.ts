@@ -14,7 +14,7 @@ import { addressOf } from "../registry/silence.ts";
 import type { KeyLease } from "./key-lease.ts";
 import { keyspaceLimits } from "./limits.ts";
 import type { DescribedInstance, Lease } from "./model.ts";
-import type { StoredKey } from "./stored-key.ts";
+import { newestFirst, type StoredKey } from "./stored-key.ts";
 
 /** The instance that the key has registered, unless it is gone or another client has registered it since. */
 export function instanceOf(
@@ -77,10 +77,6 @@ export function followRemainingKeys(context: KeyspaceContext, registration: Regi
   const { origin } = context.envelope;
   const envelope = { ...context.envelope, by: newest.owner, origin: origin && { address: origin.address } };
   announce({ ...context, envelope }, newest, { namespace, service, id, declared }, declared);
-}
-
-function newestFirst(keys: readonly StoredKey[]): StoredKey[] {
-  return keys.toSorted((left, right) => right.modRevision - left.modRevision);
 }
 
 export function removeDescribed(context: KeyspaceContext, registration: Registration): void {

@@ -79,3 +79,7 @@ export class StoredKey extends Recorded implements Key {
     return key;
   }
 }
+
+export function newestFirst<One extends Key>(keys: readonly One[]): One[] {
+  return keys.toSorted((left, right) => right.modRevision - left.modRevision);
+}

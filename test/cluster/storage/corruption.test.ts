@@ -5,18 +5,14 @@ import { expect, test } from "vitest";
 import { must } from "../../../src/cluster/raft/assert.ts";
 import { DiskError } from "../../../src/cluster/storage/disk/disk.ts";
 import { StorageRefusal } from "../../../src/cluster/storage/refusal.ts";
-import { type MemberStores, openStorage, type Storage } from "../../../src/cluster/storage/open-storage.ts";
+import { openStorage, type Storage } from "../../../src/cluster/storage/open-storage.ts";
 import { run } from "../../../src/cluster/storage/steps.ts";
 import { seededRandom } from "../../support/random.ts";
-import { anEntry, baseAt, entriesFrom, Machine, memoryOf } from "./machine.ts";
+import { anEntry, baseAt, entriesFrom, Machine, memoryOf, storesOf } from "./machine.ts";
 import { recordOf } from "../../support/values/records.ts";
 
 const seed = Number(process.env["SEED"] ?? 4_711);
 const random = seededRandom(seed);
-
-function storesOf(storage: Storage): MemberStores {
-  return must(storage.stores, "the member belongs to a cluster");
-}
 
 /** A folder with several segments, a snapshot, and a watermark that covers the whole log. */
 function aFolder({ compacted }: { readonly compacted: boolean }): Machine {

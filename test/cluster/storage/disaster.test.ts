@@ -20,6 +20,7 @@ import { register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
 import { membership } from "./machine.ts";
 import { restoring } from "../../support/values/records.ts";
+import { ended } from "../../support/clusters/storage-done.ts";
 
 let root = "";
 const member = { id: "m1", peerUrl: "http://peer", clientUrl: "http://client" };
@@ -29,12 +30,6 @@ beforeEach(() => {
 });
 
 afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
-
-function ended(start: (done: StorageDone) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((failure) => (failure === null ? resolve() : reject(new Error(failure.message))));
-  });
-}
 
 /** The registration of an instance, as entry `index`. */
 function entryOf(index: number, id: string, term = 1): Entry {

@@ -4,10 +4,12 @@
  */
 
 import type { RecoveredState } from "../../../src/cluster/replica/ports.ts";
+import { must } from "../../../src/cluster/raft/assert.ts";
 import type { Entry, LogBase, Membership } from "../../../src/cluster/raft/types.ts";
 import type { Disk, DiskFile } from "../../../src/cluster/storage/disk/disk.ts";
 import {
   openStorage,
+  type MemberStores,
   type Storage,
   type StorageEnvironment,
 } from "../../../src/cluster/storage/open-storage.ts";
@@ -213,4 +215,8 @@ export function memoryOf({ boot }: RecoveredState): unknown {
 
 export function plainEntry(entry: Entry): unknown {
   return entry.kind === "command" ? { ...entry, payload: [...entry.payload] } : entry;
+}
+
+export function storesOf(storage: Storage): MemberStores {
+  return must(storage.stores, "the member belongs to a cluster");
 }

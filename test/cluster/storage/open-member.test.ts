@@ -23,6 +23,7 @@ import { seededRandom } from "../../support/random.ts";
 import { waitFor } from "../../support/time/wait-for.ts";
 import { anEntry, baseAt, entriesFrom, membership, plainEntry } from "./machine.ts";
 import { changesOf, contentsOf as recordsOf, recordOf, recordsIn } from "../../support/values/records.ts";
+import { ended } from "../../support/clusters/storage-done.ts";
 
 let dir = "";
 
@@ -42,12 +43,6 @@ async function newMember(): Promise<OpenedStorage> {
   const storage = await open();
   await storage.join("c1", membership);
   return storage;
-}
-
-function ended(start: (done: (failure: StorageFailure | null) => void) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((failure) => (failure === null ? resolve() : reject(new Error(failure.message))));
-  });
 }
 
 function persist(storage: OpenedStorage, change: Partial<LogWrite>): Promise<void> {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { LogWrite, StorageFailure } from "../../../src/cluster/replica/ports.ts";
 import { must } from "../../../src/cluster/raft/assert.ts";
 import { type Disk, DiskError } from "../../../src/cluster/storage/disk/disk.ts";
-import { type MemberStores, openStorage, type Storage } from "../../../src/cluster/storage/open-storage.ts";
+import { openStorage, type Storage } from "../../../src/cluster/storage/open-storage.ts";
 import type { WalLimits } from "../../../src/cluster/storage/wal/write-ahead-log.ts";
 import {
   anEntry,
@@ -13,13 +13,8 @@ import {
   membership,
   plainEntry,
   smallLimits,
-  withFiles,
-} from "./machine.ts";
+  withFiles, storesOf } from "./machine.ts";
 import { recordOf } from "../../support/values/records.ts";
-
-function storesOf(storage: Storage): MemberStores {
-  return must(storage.stores, "the member belongs to a cluster");
-}
 
 function write(change: Partial<LogWrite>): LogWrite {
   return { hardState: null, truncateAfter: null, entries: [], ...change };

@@ -346,3 +346,7 @@ export class SimMember {
     return new SimRecordStores(this.snapshotQueue, this.#settings.disk);
   }
 }
+
+export function idsOf(members: readonly SimMember[]): readonly NodeId[] {
+  return members.map(({ id }) => id);
+}

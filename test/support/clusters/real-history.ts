@@ -17,6 +17,7 @@ import { saveBackup } from "../../../src/cluster/storage/disaster/backup-file.ts
 import { openMemberStorage, type OpenedStorage } from "../../../src/cluster/storage/open-member.ts";
 import { baseAt, entriesFrom, membership } from "../../cluster/storage/machine.ts";
 import { changesOf, recordOf, recordsIn, restoring } from "../values/records.ts";
+import { ended } from "./storage-done.ts";
 
 export const memberLimits = { segmentBytesMax: 2_000, watermarkLagEntries: 4 };
 export const received: SnapshotMeta = { id: "s", ...baseAt(60, 3) };
@@ -73,12 +74,6 @@ async function install(storage: OpenedStorage, chunks: readonly Uint8Array[]): P
   for (const chunk of chunks) await ended((done) => sink.write(chunk, done));
   await ended((done) => sink.commit((failure) => done(failure)));
   await ended((done) => must(storage.log, "a member").reset(baseAt(60, 3), false, done));
-}
-
-function ended(start: (done: StorageDone) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((failure) => (failure === null ? resolve() : reject(new Error(failure.message))));
-  });
 }
 
 async function live(dir: string, chunksFile: string): Promise<void> {

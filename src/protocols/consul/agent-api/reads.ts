@@ -23,6 +23,7 @@ import { factsOf } from "../translation/facts.ts";
 import { shapes } from "../filter/selectors.ts";
 import { checksJson, nodeChecksJson, serviceJson, type CheckJson } from "../translation/instances.ts";
 import { bestOf, findAtAgent, mustFindAtAgent, withNodeSnapshot } from "../services/lookup.ts";
+import { httpStatuses, worstOf } from "./worst-status.ts";
 
 export function agentServices(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.service);
@@ -99,14 +100,6 @@ function agentServiceJson({ datacenter }: ConsulCall, instance: Instance) {
   const { CreateIndex: _, ModifyIndex: __, TaggedAddresses, ...service } = serviceJson(instance);
   const isTagged = Object.keys(TaggedAddresses).length > 0;
   return { ...service, ...(isTagged && { TaggedAddresses }), Datacenter: datacenter };
-}
-
-/** From the worst to the best, with the HTTP status that load balancers get. */
-const httpStatuses = { maintenance: 503, critical: 503, warning: 429, passing: 200 } as const;
-type Health = keyof typeof httpStatuses;
-
-function worstOf(all: readonly string[]): Health {
-  return (Object.keys(httpStatuses) as Health[]).find((health) => all.includes(health)) ?? "passing";
 }
 
 function healthJson(call: ConsulCall, instance: Instance) {

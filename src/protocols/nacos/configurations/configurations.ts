@@ -15,7 +15,7 @@ import {
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import type { Key, Operation } from "../../../state/keyspace/model.ts";
 import { bytesOf } from "../../../state/keyspace/keyspace.ts";
-import { StoredKey } from "../../../state/keyspace/stored-key.ts";
+import { newestFirst, StoredKey } from "../../../state/keyspace/stored-key.ts";
 import { deletedFolder } from "../../../state/keyspace/user-keys.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 import type { KeyspaceView } from "../../../state/keyspace/view.ts";
@@ -283,10 +283,6 @@ function hasFields(present: Configuration, fields: Fields): boolean {
 /** The token that has deleted the configuration. */
 function ownerOf(deleted: Key | null): string | null {
   return deleted instanceof StoredKey ? deleted.owner : null;
-}
-
-function newestFirst(keys: readonly Key[]): Key[] {
-  return keys.toSorted((left, right) => right.modRevision - left.modRevision);
 }
 
 /** What a token has deleted, in all namespaces, may take as much as its quota. Its last deletion always stays. */

@@ -12,7 +12,7 @@
 import type { Index, NodeId } from "../../../../src/cluster/raft/types.ts";
 import type { RaftLog } from "../../../../src/cluster/raft/log.ts";
 import { retainedMax } from "../../options.ts";
-import type { SimMember } from "../../world/member.ts";
+import { idsOf, type SimMember } from "../../world/member.ts";
 import type { Scenario, Setup } from "../scenario.ts";
 
 export function* lateSnapshot({ world, random, leader, followers }: Setup): Scenario {
@@ -84,10 +84,6 @@ export function* lateSnapshot({ world, random, leader, followers }: Setup): Scen
     for (const { snapshotQueue } of [behind, ...witnesses]) snapshotQueue.release();
     links.heal();
   }
-}
-
-function idsOf(members: readonly SimMember[]): readonly NodeId[] {
-  return members.map(({ id }) => id);
 }
 
 function logOf({ core }: SimMember): RaftLog | undefined {

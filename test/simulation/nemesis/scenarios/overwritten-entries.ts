@@ -10,7 +10,7 @@
 
 import type { Message } from "../../../../src/cluster/raft/messages.ts";
 import type { Index } from "../../../../src/cluster/raft/types.ts";
-import type { SimMember } from "../../world/member.ts";
+import { idsOf, type SimMember } from "../../world/member.ts";
 import { askForTransfer } from "../transfer-leadership.ts";
 import type { Scenario, Setup } from "../scenario.ts";
 import { writeAt } from "./write-at.ts";
@@ -87,8 +87,4 @@ function asksFor({ id }: SimMember, { type, from }: Message): boolean {
 
 function lastOf({ core }: SimMember): Index {
   return core?.view.node.log.lastIndex ?? 0;
-}
-
-function idsOf(members: readonly SimMember[]): readonly string[] {
-  return members.map(({ id }) => id);
 }
