@@ -37,7 +37,7 @@ environment: {}
 storage: 10Gi
 storageClass: ""
 resources:
-  requests: { cpu: 500m, memory: 512Mi }
+  requests: { cpu: "1", memory: 2Gi }
   limits: { memory: 2Gi }
 
 # Scheduled backups, off by default. Set `existingClaim` or `storage`.

@@ -152,6 +152,7 @@ export class GuideSite {
   #withPathsOf(id: string, text: string): string {
     return text
       .replaceAll(/(?<![\w.}/-])\/(?=etc|var)/g, `${join(this.#folder, id)}/`)
+      .replaceAll("/opt/rollcall/rollcall ", `${this.#folder}/bin/rollcall `)
       .replaceAll("/opt/rollcall/", root);
   }
 
@@ -173,7 +174,8 @@ export class GuideSite {
           set -- "$@" "$argument"
         done${withAddresses(`${root}scripts/rollcall`)}`,
       curl: withAddresses(real("curl")),
-      sudo: 'exec "$@"',
+      // As on RHEL, where it does not search /usr/local/bin.
+      sudo: '[[ $1 != rollcall ]] && exec "$@"',
       ssh: 'MACHINE=${1%%.*} exec "${@:2}"',
       scp: `to=\${*: -1}; cp "\${@:1:$#-1}" ${this.#folder}/\${to%%.*}/home`,
       systemctl: `[[ "$*" =~ ^(start|stop|restart|(enable|disable)\\ --now)\\ rollcall$ ]] || exit 1

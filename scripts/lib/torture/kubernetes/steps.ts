@@ -94,10 +94,36 @@ function upgradeFrom(name: ReleaseName): Step {
     from: name,
     async run(release) {
       if (stopsAtOnce) await release.keepOldAddresses();
-      await release.upgrade(`image=${release.plan.image}`);
+      // Only once, because each rollout takes minutes.
+      if (name === oldReleases.at(-1)) await upgradeAndRollBack(release);
+      await upgradeAllButOne(release);
+      await release.upgrade("partition=0");
       await release.untilRolledOut();
+      await expectOldPods(release, []);
     },
   };
+}
+
+async function upgradeAllButOne(release: Release): Promise<void> {
+  await release.upgrade(`image=${release.plan.image}`, "partition=1");
+  await release.untilRolledOut();
+  await expectOldPods(release, ["rollcall-0"]);
+}
+
+async function upgradeAndRollBack(release: Release): Promise<void> {
+  await upgradeAllButOne(release);
+  say("rolling back");
+  await release.namespace.helm("rollback", "rollcall");
+  await release.untilRolledOut();
+  await expectOldPods(release, release.pods);
+}
+
+async function expectOldPods({ namespace, pods, plan }: Release, expected: readonly string[]): Promise<void> {
+  const output = "--output=jsonpath={.items[*].spec.containers[0].image}";
+  const images = (await namespace.kubectl("get", "pod", ...pods, output)).trim().split(" ");
+  const old = pods.filter((_, i) => images[i] !== plan.image);
+  if (old.join() !== expected.join())
+    throw new Error(`The pods with the old image are [${old.join()}], and should be [${expected.join()}].`);
 }
 
 /** A backup that has all writes so far. A member's first new backup may have begun already, so this is its second. */
