@@ -5,7 +5,7 @@
 
 import type { Option } from "commander";
 import { rollcall } from "../base/lib/own-command.ts";
-import { CommandFailure, exitCodes, usageFailure } from "./exit-codes.ts";
+import { CommandFailure, usageFailure } from "./exit-codes.ts";
 
 /** For each verb, the command that does it. */
 interface Noun {
@@ -80,7 +80,8 @@ export function preferredWords(words: readonly string[]): readonly string[] {
     // kubectl also takes NOUN/NAME.
     const [, word = "", name] = /^([^/]*)(?:\/(.+))?$/s.exec(second ?? "") ?? [];
     const plural = pluralOf(word);
-    if (plural === undefined) throw usageFailure(`${first} needs one of these nouns: ${nounNames.join(", ")}.`);
+    if (plural === undefined)
+      throw usageFailure(`${first} needs one of these nouns: ${nounNames.join(", ")}.`);
     return commandFor(plural, leadingVerb, name === undefined ? names : [name, ...names]);
   }
   const plural = pluralOf(first);

@@ -32,7 +32,12 @@ export class Rejoining {
   #isConnected = false;
   #isOver = false;
 
-  constructor(replica: OwnReplica, network: Pick<HttpPeerNetwork, "isConnectedBothWays">, clock: Pick<Clock, "monotonicMs">, logger: Logger) {
+  constructor(
+    replica: OwnReplica,
+    network: Pick<HttpPeerNetwork, "isConnectedBothWays">,
+    clock: Pick<Clock, "monotonicMs">,
+    logger: Logger,
+  ) {
     this.#replica = replica;
     this.#network = network;
     this.#clock = clock;

@@ -6,7 +6,6 @@ import { must } from "../../../src/cluster/raft/assert.ts";
 import type { Entry, LogBase } from "../../../src/cluster/raft/types.ts";
 import type { Command, Envelope } from "../../../src/state/machine/commands.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
-import type { StorageDone } from "../../../src/cluster/replica/ports.ts";
 import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
 import { register } from "../../../test/support/values/commands.ts";
 import { freePorts } from "../../../test/support/machine/free-ports.ts";

@@ -10,7 +10,7 @@ import {
   type AccessToken,
   type Grant,
 } from "../../base/lib/access-token.ts";
-import { CommandFailure, exitCodes, usageFailure } from "../exit-codes.ts";
+import { usageFailure } from "../exit-codes.ts";
 import type { GlobalOptions } from "../global-options.ts";
 
 type Selected = Omit<Grant, "right">;

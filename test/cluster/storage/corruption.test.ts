@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { must } from "../../../src/cluster/raft/assert.ts";
 import { DiskError } from "../../../src/cluster/storage/disk/disk.ts";
 import { StorageRefusal } from "../../../src/cluster/storage/refusal.ts";
-import { openStorage, type Storage } from "../../../src/cluster/storage/open-storage.ts";
+import { type MemberStores, openStorage, type Storage } from "../../../src/cluster/storage/open-storage.ts";
 import { run } from "../../../src/cluster/storage/steps.ts";
 import { seededRandom } from "../../support/random.ts";
 import { anEntry, baseAt, entriesFrom, Machine, memoryOf, storesOf } from "./machine.ts";

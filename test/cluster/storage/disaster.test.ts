@@ -9,7 +9,7 @@ import { must } from "../../../src/cluster/raft/assert.ts";
 import type { Entry } from "../../../src/cluster/raft/types.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { backupBytes, backupFormat } from "../../../src/cluster/replica/snapshots/backup.ts";
-import type { SnapshotSource, StorageDone } from "../../../src/cluster/replica/ports.ts";
+import type { SnapshotSource } from "../../../src/cluster/replica/ports.ts";
 import { readBackup } from "../../../src/cluster/storage/disaster/backup-file.ts";
 import { inspectBackup } from "../../../src/cluster/storage/disaster/inspect.ts";
 import { createCluster, restoreSeed } from "../../../src/cluster/storage/disaster/new-cluster.ts";

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import type { LogWrite, StorageFailure } from "../../../src/cluster/replica/ports.ts";
-import { must } from "../../../src/cluster/raft/assert.ts";
 import { type Disk, DiskError } from "../../../src/cluster/storage/disk/disk.ts";
 import { openStorage, type Storage } from "../../../src/cluster/storage/open-storage.ts";
 import type { WalLimits } from "../../../src/cluster/storage/wal/write-ahead-log.ts";
@@ -13,7 +12,9 @@ import {
   membership,
   plainEntry,
   smallLimits,
-  withFiles, storesOf } from "./machine.ts";
+  withFiles,
+  storesOf,
+} from "./machine.ts";
 import { recordOf } from "../../support/values/records.ts";
 
 function write(change: Partial<LogWrite>): LogWrite {

@@ -9,7 +9,7 @@
  * becomes leader.
  */
 
-import type { Index, NodeId } from "../../../../src/cluster/raft/types.ts";
+import type { Index } from "../../../../src/cluster/raft/types.ts";
 import type { RaftLog } from "../../../../src/cluster/raft/log.ts";
 import { retainedMax } from "../../options.ts";
 import { idsOf, type SimMember } from "../../world/member.ts";
