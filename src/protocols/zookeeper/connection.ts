@@ -35,7 +35,8 @@ import { SaslExchange, SaslRefusals } from "./sasl.ts";
 import { RenewalRounds } from "../../serving/writes/renewal-rounds.ts";
 import { Session } from "./session.ts";
 import { pathOf } from "../../state/keyspace/node-names.ts";
-import { Watches, type Watcher } from "./watches.ts";
+import type { Watcher } from "./watch-table.ts";
+import { Watches } from "./watches.ts";
 import type { WatchEvent } from "./node-events.ts";
 import { readWrite, type Write } from "./writes.ts";
 
@@ -104,7 +105,9 @@ export class Connection implements Watcher {
     );
     this.#subscription.allowMove({
       isSafe: () =>
-        this.#openRequests === 0 && this.#session?.canMove === true && !this.#watches.hasPersistent(this),
+        this.#openRequests === 0 &&
+        this.#session?.canMove === true &&
+        !this.#watches.table.hasPersistent(this),
     });
     port.connections.requested(socket, socket, true);
   }
@@ -201,7 +204,7 @@ export class Connection implements Watcher {
   #runCommand(command: string): Promise<string> {
     const { figures, sessions } = this.#port;
     const [{ member }, view] = [this.#caller, unscopedView(this.#caller)];
-    const [connections, watches] = [sessions.size, this.#watches.count];
+    const [connections, watches] = [sessions.size, this.#watches.table.count];
     const clientPort = this.#socket.localPort ?? 0;
     return runCommand(command, { member, registry: view, figures, connections, watches, clientPort });
   }

@@ -25,7 +25,8 @@ import {
   writeStat,
 } from "./tree.ts";
 import { watchEvents } from "./node-events.ts";
-import { watched, type Watcher, type Watches } from "./watches.ts";
+import { allKinds, watchKinds, type Watcher } from "./watch-table.ts";
+import type { Watches } from "./watches.ts";
 import { awaitsProvider } from "./restored-nodes.ts";
 
 export interface Reader extends Client {
@@ -139,14 +140,14 @@ function encodeChildren(
 
 /** The reads that can set a watch, and on what. */
 const watchedBy = new Map<number, number>([
-  [operations.exists, watched.data],
-  [operations.getData, watched.data],
-  [operations.getChildren, watched.children],
-  [operations.getChildren2, watched.children],
+  [operations.exists, watchKinds.data],
+  [operations.getData, watchKinds.data],
+  [operations.getChildren, watchKinds.children],
+  [operations.getChildren2, watchKinds.children],
 ]);
 
 function watch({ watches, watcher }: Reader, path: string, what: number): void {
-  if (watches.countOf(watcher) >= watchesMax) throw new ZooKeeperError("quotaExceeded");
+  if (watches.table.pathsOf(watcher).size >= watchesMax) throw new ZooKeeperError("quotaExceeded");
   watches.add(watcher, path, what);
 }
 
@@ -155,23 +156,23 @@ function changeWatches(reader: Reader, operation: number, request: JuteReader, w
   const [path, kind] = [request.text(), request.int()];
   if (operation === operations.addWatch) {
     if (kind !== 0 && kind !== 1) throw new ZooKeeperError("badArguments");
-    watch(reader, path, kind === 0 ? watched.both : watched.tree);
+    watch(reader, path, kind === 0 ? watchKinds.persistent : watchKinds.persistentRecursive);
     // Clients read an error code here too.
     return void writer.int(0);
   }
   const what = ofType.get(kind);
   if (what === undefined) throw new ZooKeeperError("badArguments");
-  if ((watches.of(watcher, path) & what) === 0) throw new ZooKeeperError("noWatcher");
-  if (operation === operations.removeWatches) watches.remove(watcher, path, what);
+  if (!watches.table.has(watcher, path, what)) throw new ZooKeeperError("noWatcher");
+  if (operation === operations.removeWatches) watches.table.remove(watcher, path, what);
 }
 
 /** ZooKeeper's `WatcherType`. */
 const ofType = new Map<number, number>([
-  [1, watched.children],
-  [2, watched.data],
-  [3, watched.children | watched.data | watched.both | watched.tree],
-  [4, watched.both],
-  [5, watched.tree],
+  [1, watchKinds.children],
+  [2, watchKinds.data],
+  [3, allKinds],
+  [4, watchKinds.persistent],
+  [5, watchKinds.persistentRecursive],
 ]);
 
 /**
@@ -185,7 +186,8 @@ function watchAgain(reader: Reader, operation: number, request: JuteReader): voi
   const seen = given > registry.revision ? -1 : given;
   const readPaths = (): readonly string[] => request.list(() => request.text());
   const [ofData, ofExistence, ofChildren] = [readPaths(), readPaths(), readPaths()];
-  const [ofBoth, ofTree] = operation === operations.setWatches2 ? [readPaths(), readPaths()] : [[], []];
+  const [persistent, recursive] =
+    operation === operations.setWatches2 ? [readPaths(), readPaths()] : [[], []];
   reader.budget.visited(registry.revision - seen);
   const haveChildrenChanged = childrenChangedSince(registry, seen);
 
@@ -193,19 +195,19 @@ function watchAgain(reader: Reader, operation: number, request: JuteReader): voi
     const node = nodeAt(registry, path);
     if (node === null) watcher.notify(watchEvents.deleted, path, registry.revision);
     else if (node.modRevision > seen) watcher.notify(watchEvents.dataChanged, path, registry.revision);
-    else watch(reader, path, watched.data);
+    else watch(reader, path, watchKinds.data);
   }
   for (const path of ofExistence) {
     if (nodeAt(registry, path) !== null) watcher.notify(watchEvents.created, path, registry.revision);
-    else watch(reader, path, watched.data);
+    else watch(reader, path, watchKinds.data);
   }
   for (const path of ofChildren) {
     if (nodeAt(registry, path) === null) watcher.notify(watchEvents.deleted, path, registry.revision);
     else if (haveChildrenChanged(path)) watcher.notify(watchEvents.childrenChanged, path, registry.revision);
-    else watch(reader, path, watched.children);
+    else watch(reader, path, watchKinds.children);
   }
-  for (const path of ofBoth) watch(reader, path, watched.both);
-  for (const path of ofTree) watch(reader, path, watched.tree);
+  for (const path of persistent) watch(reader, path, watchKinds.persistent);
+  for (const path of recursive) watch(reader, path, watchKinds.persistentRecursive);
 }
 
 /** Whether a node has gained or lost children since that revision. True if the revision is too old to know. */

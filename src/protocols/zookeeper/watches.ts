@@ -1,234 +1,126 @@
 /**
- * The watches of all clients of this member. A watch reports one change, and then ends. Watches of `addWatch` stay.
+ * The watches of all clients of this member. It follows the changes of nodes, and puts the events that somebody watches
+ * into the backlog. `watch-table.ts` knows who watches what, and `watch-delivery.ts` sends the backlog.
  * https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkWatches
- *
- * A change only goes into the backlog. Rounds then send it client by client, and a client that waits for a response gets
- * its events ahead of the round. So no response waits for the events of other clients.
  */
 
-import type { Steps } from "../../base/lib/steps.ts";
-import type { Holder } from "../../serving/overload/shares.ts";
-import type { Key } from "../../state/keyspace/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import type { Following } from "../../serving/follow/selection.ts";
-import { ownWorkInTurns, restOfWriteInTurns } from "../../serving/overload/long-work.ts";
 import { WatchedNames } from "../../serving/follow/watched-names.ts";
+import { restOfWriteInTurns } from "../../serving/overload/long-work.ts";
+import { parentOf, pathOf } from "../../state/keyspace/node-names.ts";
 import type { ListChange } from "../common/keys/drained-providers.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
-import { parentOf, pathOf } from "../../state/keyspace/node-names.ts";
+import { Backlog } from "./backlog.ts";
+import { nodeEventsOf, watchEvents } from "./node-events.ts";
 import { allNodes, rpcxRange } from "./tree.ts";
-import { Backlog, type Notice } from "./backlog.ts";
-import { nodeEventsOf, watchEvents, type WatchEvent } from "./node-events.ts";
-
-/** The parts of a node that a client can watch, as bits. */
-export const watched = { data: 1, children: 2, both: 4, tree: 8 } as const;
-
-export interface Watcher {
-  readonly holder: Holder;
-  /** `revision` is the revision of the change. */
-  notify(event: WatchEvent, path: string, revision: number): void;
-  /** Whether the client may learn the path of this node from a recursive watch. */
-  sees(node: Key): boolean;
-  /** Some changes are unknown. The client must connect again, and name the last revision that it has seen. */
-  lost(): void;
-}
-
-/** Which watches an event concerns, and which of them end with it. */
-const concerned: Readonly<Record<WatchEvent, number>> = {
-  [watchEvents.created]: watched.data | watched.both | watched.tree,
-  [watchEvents.deleted]: watched.data | watched.children | watched.both | watched.tree,
-  [watchEvents.dataChanged]: watched.data | watched.both | watched.tree,
-  [watchEvents.childrenChanged]: watched.children | watched.both,
-};
-const once = watched.data | watched.children;
-
-interface Watching {
-  readonly paths: Set<string>;
-  /** The client has been sent its events up to this position of the backlog. */
-  position: number;
-}
+import { WatchDelivery } from "./watch-delivery.ts";
+import { WatchTable, type Watcher } from "./watch-table.ts";
 
 export class Watches {
+  /** To add a watch or to remove a client, use `add` and `forget` of this class. */
+  readonly table: WatchTable;
   readonly #own: Caller;
-  readonly #names: WatchedNames;
-  readonly #byPath = new Map<string, Map<Watcher, number>>();
-  readonly #byWatcher = new Map<Watcher, Watching>();
-  /** The watched paths where consumers of rpcx may look for instances. */
-  readonly #rpcxPaths = new Map<string, Following>();
   readonly #backlog = new Backlog();
-  #following: Following;
-  #lastRound = Promise.resolve();
-  /** Whether the last round has yet to begin. */
-  #isRoundPlanned = false;
+  readonly #delivery: WatchDelivery;
+  #nodes: Following;
+  /** By watched path. See `#followRpcxInstances`. */
+  readonly #rpcxInstances = new Map<string, Following>();
 
   constructor(core: Core) {
     this.#own = core.own;
-    this.#names = core.shared(WatchedNames);
-    this.#following = this.#follow();
-  }
-
-  #follow(): Following {
-    return this.#own.follow(selectKeys(allNodes), {
-      isQuick: true,
-      changed: (revision, changes) =>
-        this.#byPath.size === 0 ? undefined : this.#nodesChanged(changes, revision),
-      lost: () => {
-        for (const client of this.#byWatcher.keys()) client.lost();
-        this.#following = this.#follow();
-      },
-    });
+    this.table = new WatchTable(core.shared(WatchedNames), (path) => this.#unfollowRpcxInstances(path));
+    this.#delivery = new WatchDelivery(this.#own, this.table, this.#backlog);
+    this.#nodes = this.#followNodes();
   }
 
   /** Sends the client its events up to the present revision, and resolves with that revision. */
   async catchUp(watcher: Watcher): Promise<number> {
-    await this.#following.whenDelivered();
-    const [{ revision }, { end }] = [this.#own.view, this.#backlog];
-    if (this.#isBehind(watcher, end)) await restOfWriteInTurns(this.#sendUpTo(end, watcher), null);
+    await this.#nodes.whenDelivered();
+    const { revision } = this.#own.view;
+    const { end } = this.#backlog;
+    if (this.#delivery.isBehind(watcher, end))
+      await restOfWriteInTurns(this.#delivery.sendTo(watcher, end), null);
     return revision;
   }
 
-  /** The client must have caught up. Throws `overloaded` if the member has no room for the watch. */
-  add(watcher: Watcher, path: string, what: number): void {
-    if (this.of(watcher, path) === 0) this.#names.mustTake(watcher.holder, [path]);
-    const watchers = this.#byPath.get(path) ?? new Map<Watcher, number>();
-    watchers.set(watcher, (watchers.get(watcher) ?? 0) | what);
-    this.#byPath.set(path, watchers);
-    if (!this.#rpcxPaths.has(path)) this.#followInstances(path);
-    const watching = this.#byWatcher.get(watcher) ?? { paths: new Set(), position: this.#backlog.end };
-    watching.paths.add(path);
-    this.#byWatcher.set(watcher, watching);
+  /** The client must have caught up. Throws `overloaded` if the member has no memory left for the watch. */
+  add(watcher: Watcher, path: string, kind: number): void {
+    this.table.add(watcher, path, kind);
+    this.#followRpcxInstances(path);
+    this.#delivery.addWatcher(watcher);
   }
 
-  /** The bits for the parts that the client watches. */
-  of(watcher: Watcher, path: string): number {
-    return this.#byPath.get(path)?.get(watcher) ?? 0;
-  }
-
-  get count(): number {
-    return [...this.#byWatcher.values()].reduce((sum, { paths }) => sum + paths.size, 0);
-  }
-
-  countOf(watcher: Watcher): number {
-    return this.#byWatcher.get(watcher)?.paths.size ?? 0;
-  }
-
-  /** Such watches do not report what has changed while their client was disconnected. */
-  hasPersistent(watcher: Watcher): boolean {
-    const paths = this.#byWatcher.get(watcher)?.paths.values();
-    return paths?.some((path) => (this.of(watcher, path) & ~once) !== 0) === true;
-  }
-
-  remove(watcher: Watcher, path: string, what: number): void {
-    const watchers = this.#byPath.get(path);
-    const left = this.of(watcher, path) & ~what;
-    if (left !== 0) return void watchers?.set(watcher, left);
-    watchers?.delete(watcher);
-    if (watchers?.size === 0) {
-      this.#byPath.delete(path);
-      this.#rpcxPaths.get(path)?.close();
-      this.#rpcxPaths.delete(path);
-    }
-    if (this.#byWatcher.get(watcher)?.paths.delete(path) === true)
-      this.#names.giveBack(watcher.holder, [path]);
-  }
-
+  /** The client has disconnected. */
   forget(watcher: Watcher): void {
-    for (const path of this.#byWatcher.get(watcher)?.paths ?? []) this.remove(watcher, path, -1);
-    this.#byWatcher.delete(watcher);
+    this.#delivery.removeWatcher(watcher);
   }
 
+  #followNodes(): Following {
+    return this.#own.follow(selectKeys(allNodes), {
+      isQuick: true,
+      changed: (revision, changes) => this.#nodesChanged(changes, revision),
+      lost: () => {
+        for (const watcher of this.table.allWatchers()) watcher.lost();
+        this.#nodes = this.#followNodes();
+      },
+    });
+  }
+
+  /** Resolves when the events have been sent. Undefined if nobody watches these nodes. */
   #nodesChanged(changes: readonly ListChange[], revision: number): Promise<void> | undefined {
-    const { end } = this.#backlog;
+    if (this.table.isEmpty) return undefined;
+    const endBefore = this.#backlog.end;
     for (const { event, node, isOnlyInLists } of nodeEventsOf(this.#own.view, changes)) {
       const path = pathOf(node.name);
-      const paths = isOnlyInLists ? [] : [path];
-      for (let above = path; above !== "/";) paths.push((above = parentOf(above)));
-      this.#backlog.add(
-        { event, path, revision, node },
-        paths.filter((one) => this.#byPath.has(one)),
-      );
+      // A drain changes only the lists that the node is in, so the watches on the node itself get no event.
+      const paths = isOnlyInLists ? ancestorsOf(path) : [path, ...ancestorsOf(path)];
+      const watchedPaths = paths.filter((one) => this.table.isWatched(one));
+      this.#backlog.add({ event, path, revision, node }, watchedPaths);
       if (event !== watchEvents.dataChanged) this.#childrenChanged(parentOf(path), revision);
     }
-    return this.#backlog.end === end ? undefined : this.#planRound();
+    return this.#backlog.end === endBefore ? undefined : this.#delivery.sendToAll();
   }
 
   #childrenChanged(path: string, revision: number): void {
-    if (this.#byPath.has(path))
+    if (this.table.isWatched(path))
       this.#backlog.add({ event: watchEvents.childrenChanged, path, revision, node: null }, [path]);
   }
 
-  /** Resolves when the present backlog has been sent. Drains wait for that. */
-  #planRound(): Promise<void> {
-    if (!this.#isRoundPlanned) this.#lastRound = this.#lastRound.then(() => ownWorkInTurns(this.#round()));
-    this.#isRoundPlanned = true;
-    return this.#lastRound;
-  }
-
-  *#round(): Steps<void> {
-    this.#isRoundPlanned = false;
-    const { end, paths } = this.#backlog;
-    for (const path of paths) {
-      for (const watcher of this.#byPath.get(path)?.keys() ?? [])
-        if (this.#isBehind(watcher, end)) yield yield* this.#sendUpTo(end, watcher);
-      this.#backlog.dropUpTo(end, path);
-      yield;
-    }
-  }
-
-  #isBehind(watcher: Watcher, position: number): boolean {
-    return (this.#byWatcher.get(watcher)?.position ?? position) < position;
-  }
-
-  *#sendUpTo(end: number, watcher: Watcher): Steps<undefined> {
-    while (this.#isBehind(watcher, end)) {
-      try {
-        this.#sendNext(watcher, this.#byWatcher.get(watcher)!);
-      } catch (bug) {
-        this.#own.core.reportBug("a ZooKeeper watch failed", bug);
-        this.#lose(watcher);
-      }
-      if (this.#isBehind(watcher, end)) yield;
-    }
-  }
-
-  #sendNext(watcher: Watcher, watching: Watching): void {
-    const { entries, reached } = this.#backlog.after(watching.position, watching.paths);
-    watching.position = reached;
-    let sent: Notice | null = null;
-    for (const { watchedPath, notice } of entries) {
-      const { event, path, revision, node } = notice;
-      const isAbove = watchedPath !== path;
-      if ((this.of(watcher, watchedPath) & (isAbove ? watched.tree : concerned[event])) === 0) continue;
-      // This bounds the backlog: a round ends quickly once the member no longer keeps its changes.
-      if (revision <= this.#own.view.compactedRevision) return this.#lose(watcher);
-      if (!isAbove) this.remove(watcher, path, concerned[event] & once);
-      // One event serves all watches of a client.
-      if (notice === sent || (isAbove && !watcher.sees(node!))) continue;
-      watcher.notify(event, path, revision);
-      sent = notice;
-    }
-  }
-
-  #lose(watcher: Watcher): void {
-    this.forget(watcher);
-    watcher.lost();
-  }
-
-  /** rpcx consumers see all instances as children of `/rpcx.../SERVICE`. */
-  #followInstances(path: string): void {
+  /**
+   * rpcx consumers see all instances of a service as children of `/rpcx.../SERVICE`, also the instances that have no node.
+   * So a watch on such a path follows the instances too. Does nothing for other paths.
+   */
+  #followRpcxInstances(path: string): void {
+    if (this.#rpcxInstances.has(path)) return;
     const range = rpcxRange(path);
     if (range === null) return;
-    const watch = this.#own.follow(selectKeys(range), {
+    const following = this.#own.follow(selectKeys(range), {
       isQuick: true,
       changed: (revision) => {
         this.#childrenChanged(path, revision);
-        return this.#planRound();
+        return this.#delivery.sendToAll();
       },
       lost: () => {
-        this.#rpcxPaths.delete(path);
-        for (const client of this.#byPath.get(path)?.keys() ?? []) client.lost();
+        this.#rpcxInstances.delete(path);
+        for (const watcher of this.table.watchersOf(path)) watcher.lost();
       },
     });
-    this.#rpcxPaths.set(path, watch);
+    this.#rpcxInstances.set(path, following);
   }
+
+  #unfollowRpcxInstances(path: string): void {
+    this.#rpcxInstances.get(path)?.close();
+    this.#rpcxInstances.delete(path);
+  }
+}
+
+/** From the parent up to the root. */
+function ancestorsOf(path: string): string[] {
+  const ancestors: string[] = [];
+  while (path !== "/") {
+    path = parentOf(path);
+    ancestors.push(path);
+  }
+  return ancestors;
 }
