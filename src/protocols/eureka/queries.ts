@@ -18,7 +18,8 @@ import { longText } from "../../serving/listeners/http/long-response.ts";
 import { Applications, hashcodeOf, serviceInPath, type Lookup } from "./applications.ts";
 import { jsonFormat, xmlFormat, type Format } from "./formats.ts";
 import { instanceJson } from "./instances.ts";
-import { ChangeWindow, recentChanges } from "./recent-changes.ts";
+import { ChangeWindow } from "./change-window.ts";
+import { recentChanges } from "./recent-changes.ts";
 
 class ApplicationsFeed extends InstanceFeed<Applications> {
   constructor(core: Core) {

@@ -8,52 +8,27 @@ import type { Instance, InstanceKey } from "../../state/registry/model.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
+import { findLastVersions } from "../../serving/legacy/removed-instances.ts";
 import { fieldsOf } from "./fields.ts";
 import { instanceJson, plainInstance, statusOf, type Action } from "./instances.ts";
-
-/** How long Eureka's server keeps changes, milliseconds. */
-const keptMs = 180_000;
-
-/** The age of the oldest change that a member sends after it was down or behind. It limits the size of the delta. */
-const lateMsMax = 15 * 60_000;
-
-/** Decides where the delta of this member begins, and finds out whether the member still has all its changes. */
-export class ChangeWindow {
-  /** The revisions at which clients asked, at most one a second. Only the first may be older than `keptMs`. */
-  readonly #served = [{ revision: 0, atMs: -Infinity }];
-  /** The oldest revision that was known when a client asked, and since when it has been the same. */
-  #oldest = { revision: 0, sinceMs: 0 };
-
-  /**
-   * Changes are gone after very many, and after a restore from a backup. No change may follow a restore, so the age of
-   * the changes alone would not show when all clients have asked since then.
-   */
-  isIncomplete(registry: MachineView): boolean {
-    const { compactedRevision: revision } = registry;
-    if (revision === 0 || registry.revisionBefore(keptMs) > revision) return false;
-    if (this.#oldest.revision !== revision) this.#oldest = { revision, sinceMs: performance.now() };
-    return performance.now() - this.#oldest.sinceMs < keptMs;
-  }
-
-  /**
-   * The revision after which the delta begins. The three minutes of a change count from when this member first served
-   * it. Otherwise the clients of a member that was down or cut off would never see the changes of that time.
-   */
-  start(registry: MachineView): number {
-    const served = this.#served;
-    const nowMs = performance.now();
-    if (nowMs - served.at(-1)!.atMs >= 1_000) served.push({ revision: registry.revision, atMs: nowMs });
-    while (served.length > 1 && nowMs - served[1]!.atMs >= keptMs) served.shift();
-    const owed = Math.min(served[0]!.revision, registry.revisionBefore(keptMs));
-    return Math.max(owed, registry.revisionBefore(lateMsMax));
-  }
-}
 
 export interface Delta {
   /** Removals come first, so that none of them removes a living instance at the same address from a client's cache. */
   readonly entries: readonly (readonly [Instance, Action])[];
   /** False if a removal has no address. */
   readonly isComplete: boolean;
+}
+
+/** What the events after a revision say about the instances of a namespace. Maps and sets are by `keyOf`. */
+interface History {
+  /** The present version of each changed instance that is still registered. */
+  readonly present: ReadonlyMap<string, Instance>;
+  /** The versions that were replaced or removed, the oldest first. A client's cache may have any of them. */
+  readonly earlier: readonly Instance[];
+  /** Instances that have changed at the same address. The event of such a change lacks the earlier version. */
+  readonly changedInPlace: ReadonlySet<string>;
+  /** Removed instances of which no event has a version. Only before the rule `previousInEvents`. */
+  readonly removedWithoutAddress: readonly InstanceKey[];
 }
 
 /**
@@ -64,66 +39,72 @@ export interface Delta {
  * instance is `MODIFIED` if a client may have an outdated version of it.
  */
 export function* recentChanges(registry: MachineView, namespace: string, since: number): Steps<Delta> {
-  const { latest, earlier, changedInPlace, removedUnseen } = yield* versionsSince(registry, namespace, since);
-  const modified = new Set(changedInPlace);
-  const left = new Map<string, Instance>();
-  yield* forEachInSteps(earlier, (version) => {
-    const key = keyOf(version);
-    const present = latest.get(key);
-    if (present === undefined || hasMoved(version, present))
-      left.set(joinNames(key, placeOf(version)), version);
-    else if (!modified.has(key) && looksDifferent(version, present)) modified.add(key);
-  });
+  const history = yield* historySince(registry, namespace, since);
+  const { present, removedWithoutAddress } = history;
+  const { deleted, modified } = yield* compareWithPresent(history);
   const entries: (readonly [Instance, Action])[] = [];
-  yield* forEachInSteps(removedUnseen, (key) => entries.push([withoutAddress(key), "DELETED"]));
-  yield* forEachInSteps(left.values(), (instance) => entries.push([instance, "DELETED"]));
-  yield* forEachInSteps(yield* livingAt(registry, namespace, left.values()), (instance) => {
-    if (!latest.has(keyOf(instance))) entries.push([instance, "ADDED"]);
+
+  yield* forEachInSteps(removedWithoutAddress, (key) => entries.push([withoutAddress(key), "DELETED"]));
+  yield* forEachInSteps(deleted, (version) => entries.push([version, "DELETED"]));
+
+  // A cache by address has now also lost the unchanged instances at those addresses, so they are added again.
+  const atSameAddress = yield* livingAt(registry, namespace, deleted);
+  yield* forEachInSteps(atSameAddress, (instance) => {
+    if (!present.has(keyOf(instance))) entries.push([instance, "ADDED"]);
   });
-  yield* forEachInSteps(latest, ([key, instance]) =>
+
+  yield* forEachInSteps(present, ([key, instance]) =>
     entries.push([instance, modified.has(key) ? "MODIFIED" : "ADDED"]),
   );
-  return { entries, isComplete: removedUnseen.length === 0 };
+  return { entries, isComplete: removedWithoutAddress.length === 0 };
 }
 
-interface Versions {
-  /** The changed instances that are still registered, by `keyOf`. */
-  readonly latest: ReadonlyMap<string, Instance>;
-  /** The versions that were replaced or removed, the oldest first. */
-  readonly earlier: readonly Instance[];
-  /** The keys of instances whose earlier version is unknown, but had the same address. */
-  readonly changedInPlace: readonly string[];
-  /** Removed instances of which no event has a version. Only before the rule `previousInEvents`. */
-  readonly removedUnseen: readonly InstanceKey[];
-}
-
-function* versionsSince(registry: MachineView, namespace: string, since: number): Steps<Versions> {
-  const latest = new Map<string, Instance>();
+function* historySince(registry: MachineView, namespace: string, since: number): Steps<History> {
+  const present = new Map<string, Instance>();
   const earlier: Instance[] = [];
-  const changedInPlace: string[] = [];
-  const unseen = new Map<string, InstanceKey>();
+  const changedInPlace = new Set<string>();
+  const removedWithoutAddress: InstanceKey[] = [];
   const events = registry.eventsSince(Math.max(since, registry.compactedRevision)) ?? [];
   yield* forEachInSteps(events, (event) => {
     if (event.type !== "put" && event.type !== "delete") return;
     const subject = event.type === "put" ? event.instance : event;
     if (subject.namespace !== namespace) return;
     const key = keyOf(subject);
-    const previous = event.previous ?? latest.get(key);
+    const previous = event.previous ?? present.get(key);
     if (previous !== undefined) earlier.push(previous);
-    else if (event.type === "delete") unseen.set(key, event);
-    else if (event.instance.incarnation < event.revision) changedInPlace.push(key);
-    latest.delete(key);
-    if (event.type === "put") latest.set(key, event.instance);
+    // Also before a put, so that the map is in the order of each instance's last change.
+    present.delete(key);
+    if (event.type === "put") {
+      present.set(key, event.instance);
+      const wasRegistered = event.instance.incarnation < event.revision;
+      if (previous === undefined && wasRegistered) changedInPlace.add(key);
+    } else if (previous === undefined) removedWithoutAddress.push(event);
   });
-  if (unseen.size === 0) return { latest, earlier, changedInPlace, removedUnseen: [] };
+  if (removedWithoutAddress.length === 0) return { present, earlier, changedInPlace, removedWithoutAddress };
 
-  const found = new Map<string, Instance>();
-  yield* forEachInSteps(registry.eventsSince(registry.compactedRevision) ?? [], (event) => {
-    if (event.type !== "put" || event.revision > since || event.instance.namespace !== namespace) return;
-    if (unseen.has(keyOf(event.instance))) found.set(keyOf(event.instance), event.instance);
+  // An earlier release has written these removals. An event from before `since` may still have the address.
+  const { found, notFound } = yield* findLastVersions(registry, namespace, removedWithoutAddress, since);
+  return { present, earlier: [...found, ...earlier], changedInPlace, removedWithoutAddress: notFound };
+}
+
+/**
+ * Judges each version that a cache may have.
+ * - `deleted`: for each place that an instance has left, its last version there.
+ * - `modified`: the keys of the instances that a cache may have at the right place, but with outdated fields.
+ */
+function* compareWithPresent(
+  history: History,
+): Steps<{ readonly deleted: readonly Instance[]; readonly modified: ReadonlySet<string> }> {
+  const deleted = new Map<string, Instance>();
+  const modified = new Set(history.changedInPlace);
+  yield* forEachInSteps(history.earlier, (version) => {
+    const key = keyOf(version);
+    const present = history.present.get(key);
+    const hasLeft = present === undefined || hasMoved(version, present);
+    if (hasLeft) deleted.set(joinNames(key, placeOf(version)), version);
+    else if (!modified.has(key) && looksDifferent(version, present)) modified.add(key);
   });
-  const removedUnseen = [...unseen.values()].filter((key) => !found.has(keyOf(key)));
-  return { latest, earlier: [...found.values(), ...earlier], changedInPlace, removedUnseen };
+  return { deleted: [...deleted.values()], modified };
 }
 
 /** The instances that have the address of a removed one of their service, as after a restart with a new id. */

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { defaultConfig } from "../../../src/base/config/options.ts";
-import { ChangeWindow } from "../../../src/protocols/eureka/recent-changes.ts";
+import { ChangeWindow } from "../../../src/protocols/eureka/change-window.ts";
 import { gatewayRoutes } from "../../../src/member/gateways.ts";
 import { linkMarks } from "../../../src/base/lib/link-marks.ts";
 import { aToken } from "../../guarantees/world.ts";
