@@ -10,9 +10,10 @@ import type { ConsulCall } from "../call.ts";
 import { bodyCounts } from "../translation/definition-fields.ts";
 import { fields, textField } from "../go-formats/fields.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
-import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
+import { changeKeys } from "./change.ts";
 import { entryJson, nameBytes } from "./entry.ts";
 import { isFlags } from "./store.ts";
+import { revisionOf, verbs, type Change } from "./verbs.ts";
 
 /** As in Consul. */
 const operationsMax = 128;
