@@ -16,10 +16,10 @@ import { sleep } from "../lib/clock.ts";
 import { deferred, until } from "../lib/waiting.ts";
 import { asRegistryError, isRefusal } from "../refusals.ts";
 import type { CheckDeclaration, DeclarationChange, Instance, RegisterResponse } from "../types.ts";
+import { changeOf, type Proposal, type Wanted } from "./wanted.ts";
 import { untilFree } from "./claim.ts";
 import type { Polling } from "./drain.ts";
 import { clusterWaitMs } from "./stopping.ts";
-import { changeOf, type Proposal, type Wanted } from "./wanted.ts";
 
 export interface ReconcilerParts {
   readonly cluster: ClusterClient;
