@@ -5,7 +5,8 @@ import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { exactInstancePath, type GivenName } from "../cluster/paths.ts";
 import { sleep } from "../lib/clock.ts";
 import { awaitPolls } from "./await-polls.ts";
-import { clusterWaitMs, type DrainLimits } from "./stopping.ts";
+import { clusterWaitMs } from "./stop-timetable.ts";
+import type { DrainLimits } from "./stopping.ts";
 
 /** What the client reads of the API's `Polling`. */
 export interface Polling {

@@ -19,7 +19,7 @@ import type { CheckDeclaration, DeclarationChange, Instance, RegisterResponse } 
 import { changeOf, type Proposal, type Wanted } from "./wanted.ts";
 import { untilFree } from "./claim.ts";
 import type { Polling } from "./drain.ts";
-import { clusterWaitMs } from "./stopping.ts";
+import { clusterWaitMs } from "./stop-timetable.ts";
 
 export interface ReconcilerParts {
   readonly cluster: ClusterClient;

@@ -1,6 +1,12 @@
 /**
- * One orderly stop, under one deadline: the instances drain, their servers finish the open requests, the program does its
- * own step, and the instances deregister. A signal and the program's handler of that signal share one stop.
+ * One orderly stop. A signal and the program's handler of that signal share one stop. Its phases are:
+ *
+ * 1. The instances drain, and wait for their consumers.
+ * 2. Their servers finish the open requests.
+ * 3. The program does its own step.
+ * 4. The instances deregister.
+ *
+ * `stop-timetable.ts` gives each phase its deadline.
  */
 
 import { setMaxListeners } from "node:events";
@@ -8,6 +14,7 @@ import type { InstanceName } from "../cluster/paths.ts";
 import { sleep, type Clock } from "../lib/clock.ts";
 import { Deadline, deferred, until } from "../lib/waiting.ts";
 import { endKeepAlive, finishRequests, type ListeningServer } from "./listening-server.ts";
+import { clusterWaitMs, Timetable, type ShutdownTimes } from "./stop-timetable.ts";
 
 export interface ShutDownOptions {
   /** Replaces the option of the registry. */
@@ -21,16 +28,6 @@ export interface ShutDownOptions {
   readonly stop?: ((signal: AbortSignal) => unknown) | undefined;
   /** Ends the wait for consumers early. The rest of the stop goes on. */
   readonly signal?: AbortSignal | undefined;
-}
-
-export type ShutdownTimes = Pick<ShutDownOptions, "drainMs" | "shutdownMs">;
-
-export function shutdownTimes({ drainMs, shutdownMs }: ShutdownTimes): {
-  drainMs: number;
-  shutdownMs: number;
-} {
-  shutdownMs ??= (drainMs ?? 5_000) + 20_000;
-  return { drainMs: Math.min(drainMs ?? shutdownMs / 5, shutdownMs), shutdownMs };
 }
 
 /** Gets the API's `Polling` during the wait for consumers, instead of the warning. The command line has its own words. */
@@ -57,35 +54,24 @@ export interface Leaver {
   close(signal: AbortSignal): Promise<boolean>;
 }
 
-/** A stop waits this long for a cluster that does not respond: once to drain, and once to deregister. */
-export const clusterWaitMs = 3_000;
-/** For the last look at the consumers that poll. */
-const lastLookMs = 250;
-/** Requests of callers that picked this instance just before it left may still arrive. */
-const lastCallsMs = 500;
-/** Deregistering begins this long before the deadline at the latest, even if requests are still open. */
-const deregisterMs = 1_000;
-/** Open requests leave this share of the time to the program's own step. An event stream would take all of it. */
-const shareOfStep = 0.2;
-
 export class Stopping {
   /** Resolves with whether the cluster has confirmed that all instances are gone. Never rejects. */
   readonly done: Promise<boolean>;
   readonly #clock: Clock;
   readonly #observer: DrainObserver | undefined;
-  readonly #drainEnd: Deadline;
-  readonly #stepBegins: Deadline;
-  readonly #deregistering: Deadline;
-  readonly #end: Deadline;
-  readonly #hurry = new AbortController();
-  readonly #served = deferred<void>();
+  readonly #timetable: Timetable;
+  /** Aborted when the program no longer wants to wait for consumers. */
+  readonly #skipWait = new AbortController();
+  /** Resolving it starts the program's steps. */
+  readonly #requestsFinished = deferred<void>();
+  /** The result of each `stop` function, so that a function runs once however many calls pass it. */
   readonly #steps = new Map<ShutDownOptions["stop"], Promise<unknown>>();
-  #pollsUntilMs = 0;
-  #lastCallsMs = 0;
-  #isAskedFor = false;
+  #hasProgramJoined = false;
   #isOver = false;
 
   /**
+   * Begins the stop.
+   *
    * @param leavers The instances that are registered now.
    * @param resigned Resolves when leaderships and campaigns have ended.
    */
@@ -98,11 +84,8 @@ export class Stopping {
   ) {
     this.#observer = observer;
     this.#clock = clock;
-    this.#drainEnd = new Deadline(clock);
-    this.#stepBegins = new Deadline(clock);
-    this.#deregistering = new Deadline(clock);
-    this.#end = new Deadline(clock);
-    this.#schedule(times);
+    this.#timetable = new Timetable(clock);
+    this.#timetable.set(times);
     this.done = this.#run(leavers, resigned);
   }
 
@@ -111,92 +94,111 @@ export class Stopping {
   }
 
   /** The program asks for this stop. Its times count from now. Rejects if its step does, but only after the stop. */
-  async join({ stop, signal, ...times }: ShutDownOptions, defaults: ShutdownTimes): Promise<boolean> {
-    this.#isAskedFor = true;
-    if ((times.drainMs ?? times.shutdownMs) !== undefined)
-      this.#schedule({
-        drainMs: times.drainMs ?? defaults.drainMs,
-        shutdownMs: times.shutdownMs ?? defaults.shutdownMs,
+  async join(options: ShutDownOptions, defaults: ShutdownTimes): Promise<boolean> {
+    const { drainMs, shutdownMs, stop, signal } = options;
+    this.#hasProgramJoined = true;
+    if ((drainMs ?? shutdownMs) !== undefined)
+      this.#timetable.set({
+        drainMs: drainMs ?? defaults.drainMs,
+        shutdownMs: shutdownMs ?? defaults.shutdownMs,
       });
-    const hurry = (): void => this.#hurry.abort();
-    if (signal?.aborted === true) hurry();
-    signal?.addEventListener("abort", hurry);
-    const step = this.#steps.get(stop) ?? this.#served.promise.then(() => stop?.(this.#end.signal));
-    this.#steps.set(stop, step);
-    const [isGone, own] = await Promise.allSettled([this.done, until(this.#end.signal, step)]);
-    signal?.removeEventListener("abort", hurry);
-    if (own.status === "rejected") throw own.reason;
-    return isGone.status === "fulfilled" && isGone.value;
-  }
 
-  #schedule(times: ShutdownTimes): void {
-    const { drainMs, shutdownMs } = shutdownTimes(times);
-    const deregisterAfterMs = shutdownMs - Math.min(deregisterMs, shutdownMs / 5);
-    const drainEndMs = Math.max(drainMs + lastLookMs, Math.min(clusterWaitMs, shutdownMs / 2));
-    this.#pollsUntilMs = this.#clock.now() + drainMs;
-    this.#lastCallsMs = Math.min(lastCallsMs, shutdownMs / 10);
-    this.#drainEnd.set(Math.min(drainEndMs, deregisterAfterMs));
-    this.#stepBegins.set(shutdownMs * (1 - shareOfStep));
-    this.#deregistering.set(deregisterAfterMs);
-    this.#end.set(shutdownMs);
+    const skipWait = (): void => this.#skipWait.abort();
+    if (signal?.aborted === true) skipWait();
+    signal?.addEventListener("abort", skipWait);
+    const [isGone, step] = await Promise.allSettled([this.done, this.#addStep(stop)]);
+    signal?.removeEventListener("abort", skipWait);
+
+    if (step.status === "rejected") throw step.reason;
+    return isGone.status === "fulfilled" && isGone.value;
   }
 
   async #run(leavers: () => readonly Leaver[], resigned: Promise<unknown>): Promise<boolean> {
     // After a signal, the program's own handler runs first, and may join.
     await Promise.resolve();
     // Without a server or a call of the program, nothing would finish the requests that a drain lets in.
-    const drains = ({ server }: Leaver): boolean => server !== undefined || this.#isAskedFor;
-    const early = this.#deregister(
-      leavers().filter((leaver) => !drains(leaver)),
-      resigned,
-    );
-    const served = this.#finishServing(leavers().filter(drains));
-    await until(this.#deregistering.signal, served);
-    const [isGone, isRestGone] = await Promise.all([early, this.#deregister(leavers()), served]);
-    await this.#stepsDone();
+    // Such an instance deregisters at once.
+    const canDrain = ({ server }: Leaver): boolean => server !== undefined || this.#hasProgramJoined;
+    const cannotDrain = leavers().filter((leaver) => !canDrain(leaver));
+    const goneAtOnce = this.#deregister(cannotDrain, resigned);
+
+    const workFinished = this.#finishWork(leavers().filter(canDrain));
+    // If phases 1 to 3 are late, they go on beside phase 4.
+    await until(this.#timetable.deregisteringBegins.signal, workFinished);
+    const restGone = this.#deregister(leavers());
+    const [areFirstGone, isRestGone] = await Promise.all([goneAtOnce, restGone, workFinished]);
+
+    // The program may have joined with a step after phase 3.
+    await this.#awaitSteps();
     this.#isOver = true;
-    for (const deadline of [this.#drainEnd, this.#stepBegins, this.#deregistering, this.#end])
-      deadline.cancel();
-    return isGone && isRestGone;
+    this.#timetable.cancel();
+    return areFirstGone && isRestGone;
   }
 
-  /** @param also Other requests that get the same time. */
-  async #deregister(leavers: readonly Leaver[], also?: Promise<unknown>): Promise<boolean> {
-    const patience = new Deadline(this.#clock);
-    patience.set(clusterWaitMs);
-    const limit = AbortSignal.any([patience.signal, this.#end.signal]);
+  /** Phases 1 to 3. */
+  async #finishWork(leavers: readonly Leaver[]): Promise<void> {
+    const timetable = this.#timetable;
+    const servers = [...new Set(leavers.flatMap(({ server }) => server ?? []))];
+
+    // 1. Drain.
+    for (const server of servers) endKeepAlive(server);
+    const limits = this.#drainLimits();
+    const drained = await Promise.all(leavers.map((leaver) => leaver.drain(limits)));
+    const mayGetLastCalls = servers.length > 0 || drained.includes(true);
+    if (mayGetLastCalls)
+      await sleep(this.#clock, timetable.lastCallsMs, this.#skipWait.signal).catch(() => {});
+
+    // 2. Finish the open requests.
+    const hasStep = [...this.#steps.keys()].some((stop) => stop !== undefined);
+    const cutOff = hasStep ? timetable.stepBegins : timetable.stopEnds;
+    await Promise.all(servers.map((server) => finishRequests(server, cutOff.signal)));
+
+    // 3. Run the program's steps.
+    this.#requestsFinished.resolve();
+    await this.#awaitSteps();
+  }
+
+  /**
+   * Phase 4. Resolves with whether the cluster has confirmed in time that these instances are gone.
+   *
+   * @param alsoAwaited Other requests to the cluster, which get the same time.
+   */
+  async #deregister(leavers: readonly Leaver[], alsoAwaited?: Promise<unknown>): Promise<boolean> {
+    const timeout = new Deadline(this.#clock);
+    timeout.set(clusterWaitMs);
+    const limit = AbortSignal.any([timeout.signal, this.#timetable.stopEnds.signal]);
     setMaxListeners(0, limit);
-    const left = Promise.all(leavers.map((leaver) => leaver.close(limit)));
-    const [confirmed] = await Promise.all([until(limit, left), also && until(limit, also)]);
-    patience.cancel();
+    const closed = Promise.all(leavers.map((leaver) => leaver.close(limit)));
+    const [confirmed] = await Promise.all([until(limit, closed), alsoAwaited && until(limit, alsoAwaited)]);
+    timeout.cancel();
     return confirmed?.every(Boolean) ?? false;
   }
 
-  async #finishServing(leavers: readonly Leaver[]): Promise<void> {
-    const servers = [...new Set(leavers.flatMap(({ server }) => server ?? []))];
-    for (const server of servers) endKeepAlive(server);
-    const signal = AbortSignal.any([this.#drainEnd.signal, this.#hurry.signal]);
+  #drainLimits(): DrainLimits {
+    const timetable = this.#timetable;
+    const signal = AbortSignal.any([timetable.drainEnds.signal, this.#skipWait.signal]);
     setMaxListeners(0, signal);
-    const untilMs = (): number => this.#pollsUntilMs;
-    const limits = {
+    return {
       observer: this.#observer,
       signal,
+      // A getter, because `join` can move this time during the drain.
       get untilMs() {
-        return untilMs();
+        return timetable.pollsUntilMs;
       },
     };
-    const drained = await Promise.all(leavers.map((leaver) => leaver.drain(limits)));
-    if (servers.length > 0 || drained.includes(true))
-      await sleep(this.#clock, this.#lastCallsMs, this.#hurry.signal).catch(() => {});
-    const hasStep = [...this.#steps.keys()].some((step) => step !== undefined);
-    const { signal: cutOff } = hasStep ? this.#stepBegins : this.#end;
-    await Promise.all(servers.map((server) => finishRequests(server, cutOff)));
-    this.#served.resolve();
-    await this.#stepsDone();
   }
 
-  /** Also waits for the steps that are added meanwhile. */
-  async #stepsDone(): Promise<void> {
-    for (const step of this.#steps.values()) await until(this.#end.signal, step).catch(() => {});
+  /** Runs `stop` in phase 3, or at once if that has begun. Settles as `stop` does, or resolves at the end of the stop. */
+  #addStep(stop: ShutDownOptions["stop"]): Promise<unknown> {
+    const { signal } = this.#timetable.stopEnds;
+    const step = this.#steps.get(stop) ?? this.#requestsFinished.promise.then(() => stop?.(signal));
+    this.#steps.set(stop, step);
+    return until(signal, step);
+  }
+
+  /** Also waits for the steps that are added meanwhile. Their errors go to the callers of `join`. */
+  async #awaitSteps(): Promise<void> {
+    const { signal } = this.#timetable.stopEnds;
+    for (const step of this.#steps.values()) await until(signal, step).catch(() => {});
   }
 }

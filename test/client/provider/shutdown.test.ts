@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { RegistryOptions } from "../../../src/client/options.ts";
 import { Shutdown } from "../../../src/client/provider/shutdown.ts";
-import { shutdownTimes } from "../../../src/client/provider/stopping.ts";
+import { shutdownTimes } from "../../../src/client/provider/stop-timetable.ts";
 import { startClient } from "../../support/clients/client-registry.ts";
 import { HandClock, settle } from "../../support/time/hand-clock.ts";
 
