@@ -1,6 +1,6 @@
 /**
- * The only writer of one instance. It compares what the program wants with what the cluster has acknowledged, and sends the
- * difference, one request at a time. Everything else changes a field, and wakes it.
+ * The only writer of one instance. Its loop asks `next-action.ts` what to do, sends that one request, and notes what the
+ * response says about the cluster. Everything else changes a field, and wakes the loop.
  *
  * Two rules keep it correct:
  * - A write whose outcome is unknown is settled before the next one, so that it cannot take effect after a newer one.
@@ -15,9 +15,10 @@ import { RegistryError } from "../errors.ts";
 import { sleep } from "../lib/clock.ts";
 import { deferred, until } from "../lib/waiting.ts";
 import { asRegistryError, isRefusal } from "../refusals.ts";
-import type { CheckDeclaration, DeclarationChange, Instance, RegisterResponse } from "../types.ts";
-import { changeOf, type Proposal, type Wanted } from "./wanted.ts";
+import type { CheckDeclaration, Instance, RegisterResponse } from "../types.ts";
+import type { Proposal, Wanted } from "./wanted.ts";
 import { untilFree } from "./claim.ts";
+import { nextAction, type Action, type Known, type Listed, type Patch } from "./next-action.ts";
 import type { Polling } from "./drain.ts";
 import { clusterWaitMs } from "./stop-timetable.ts";
 
@@ -50,35 +51,21 @@ export interface Owner {
   dropped(error: RegistryError): void;
 }
 
-interface Listed {
-  readonly kind: "listed";
-  readonly cluster: string;
-  readonly incarnation: number;
-  /** The two fields that change without a call of `update`, as acknowledged. Undefined while that is unknown. */
-  status: string | undefined;
-  host: string | undefined;
-  /** The revision at which an operator's drain was seen that the program wants to end. */
-  drainedAt?: number | undefined;
-}
-
-/** What the cluster has under the id. */
-type Known =
-  | Listed
-  | { readonly kind: "absent" | "unsure" | "taken" }
-  /** A registration that is not newer than ours, such as one from a backup. */
-  | { readonly kind: "outdated"; readonly instance: Instance };
-
+/** A request that changes the instance. It is kept until its outcome is known, which may take several turns of the loop. */
 interface Write {
+  readonly kind: "register" | "patch" | "deregister";
   readonly call: Omit<Call, "path"> & { readonly idempotencyKey: string };
   readonly firstSentAt: number;
-  readonly done: (response: Answer<RegisterResponse>, firstSentAt: number) => void;
+  readonly onSuccess: (response: Answer<RegisterResponse>, firstSentAt: number) => void;
   /** Gets an error whose outcome is certain. Throws it to try again after a pause. */
-  readonly failed: (error: RegistryError) => void;
-  /** The cluster has a result for its key. */
+  readonly onError: (error: RegistryError) => void;
+  /** The cluster has a result for the idempotency key, so a repeat only fetches that result. */
   hasResult?: true;
 }
 
-type Step = () => Promise<void>;
+interface DrainResponse {
+  readonly polling?: Polling;
+}
 
 const retryBounds = { firstMs: 200, maxMs: 10_000 };
 const ttlMsDefault = 30_000;
@@ -94,8 +81,8 @@ export class Reconciler {
   #last: Instance | undefined;
   /** The write that is on its way, or whose outcome is unknown. */
   #unsettled: Write | undefined;
-  /** Set while a drain is awaited. */
-  #drained: ((response: { readonly polling?: Polling } | undefined) => void) | undefined;
+  /** Set while the promise of `drain` is pending. */
+  #resolveDrain: ((response: DrainResponse | undefined) => void) | undefined;
   #running: Promise<boolean> | undefined;
   #isAbandoned = false;
   /** Ends a pause. */
@@ -146,22 +133,22 @@ export class Reconciler {
   }
 
   /** From now on the instance is draining. Resolves with undefined if there is nothing to drain, or that is refused. */
-  drain(): Promise<{ readonly polling?: Polling } | undefined> {
+  drain(): Promise<DrainResponse | undefined> {
     if (this.#wanted.phase !== "serving") return Promise.resolve(undefined);
     this.#wanted.phase = "draining";
     if (this.#running === undefined) return Promise.resolve(undefined);
     if (this.#known.kind === "taken") this.#interrupt();
     this.wake();
-    return new Promise((resolve) => (this.#drained = resolve));
+    return new Promise((resolve) => (this.#resolveDrain = resolve));
   }
 
   /** Removes the instance. Resolves as `run` does. */
   remove(): Promise<boolean> {
     this.#wanted.phase = "gone";
-    this.#endDrain();
+    this.#endDrainWait();
     if (this.#known.kind === "listed" && !this.#isIncarnationSafe) this.#known = { kind: "unsure" };
     // Only the response to a registration says which incarnation to remove.
-    if (this.#unsettled?.call.method !== "PUT") this.#interrupt();
+    if (this.#unsettled?.kind !== "register") this.#interrupt();
     this.wake();
     return this.run();
   }
@@ -187,36 +174,71 @@ export class Reconciler {
     this.wake();
   }
 
-  #endDrain(response?: { readonly polling?: Polling }): void {
-    this.#drained?.(response);
-    this.#drained = undefined;
+  #endDrainWait(response?: DrainResponse): void {
+    this.#resolveDrain?.(response);
+    this.#resolveDrain = undefined;
   }
 
   async #loop(): Promise<boolean> {
     for (let failures = 0; !this.#isAbandoned;) {
       if (this.#woken.signal.aborted) this.#woken = new AbortController();
       if (this.#interrupted.signal.aborted) this.#interrupted = new AbortController();
-      const step = this.#nextStep();
-      if (step === undefined) {
+      const action = this.#nextAction();
+      // A write that need not be settled can do no harm any more.
+      if (action.kind !== "settle") this.#unsettled = undefined;
+      if (action.kind === "none") {
         if (this.#wanted.phase === "gone") return true;
-        this.#endDrain();
-        await until(this.#woken.signal, deferred().promise);
+        this.#endDrainWait();
+        const never = deferred().promise;
+        await until(this.#woken.signal, never);
         continue;
       }
       try {
-        await step();
+        await this.#perform(action);
         failures = 0;
         this.#owner.succeeded();
       } catch (thrown) {
         if (this.#interrupted.signal.aborted) continue;
         const error = asRegistryError(thrown);
-        if (isRefusal(error)) this.#endDrain();
+        if (isRefusal(error)) this.#endDrainWait();
         this.#owner.failed(error);
         failures += 1;
         await sleep(this.#cluster.clock, this.#pauseMs(failures), this.#woken.signal).catch(() => {});
       }
     }
     return false;
+  }
+
+  #nextAction(): Action {
+    return nextAction({
+      wanted: this.#wanted,
+      known: this.#known,
+      unsettled: this.#unsettled?.kind,
+      hasRegistered: this.#last !== undefined,
+      isIdPrivate: this.#parts.isIdPrivate,
+      isIncarnationSafe: this.#isIncarnationSafe,
+      isDrainAwaited: this.#resolveDrain !== undefined,
+    });
+  }
+
+  /** Rejects if the loop should pause before its next action. */
+  #perform(action: Exclude<Action, { kind: "none" }>): Promise<void> {
+    switch (action.kind) {
+      case "register":
+        return this.#register(action.precondition);
+      case "patch":
+        return this.#patch(action);
+      case "drain":
+        return this.#drain(action.listed);
+      case "deregister":
+        return this.#deregister(action.incarnation);
+      case "lookUp":
+        return this.#lookUp();
+      case "awaitFree":
+        return this.#awaitFree();
+      case "settle":
+        return this.#settle(this.#unsettled!);
+    }
   }
 
   /** Short enough that the instance is listed within one TTL of the cluster's return. */
@@ -226,109 +248,79 @@ export class Reconciler {
     return fullJitter(failures, { ...retryBounds, maxMs }, this.#cluster.random);
   }
 
-  /** Undefined if there is nothing to do now. */
-  #nextStep(): Step | undefined {
-    const known = this.#known;
-    const { phase } = this.#wanted;
-    const write = this.#unsettled;
-    // A late change of an incarnation does no harm once that incarnation is removed or replaced.
-    if (write !== undefined && (write.call.method === "PUT" || (known.kind === "listed" && phase !== "gone")))
-      return () => this.#settle(write);
-    this.#unsettled = undefined;
-    switch (known.kind) {
-      case "unsure":
-        return this.#parts.isIdPrivate && phase === "serving" ? () => this.#register({}) : () => this.#look();
-      case "absent": {
-        const mayTake = this.#last === undefined || this.#parts.isIdPrivate;
-        return phase === "serving"
-          ? () => this.#register(mayTake ? {} : { "if-none-match": "*" })
-          : undefined;
-      }
-      case "outdated":
-        if (phase === "gone") return () => this.#deregister(known.instance.incarnation);
-        return () => this.#register({ "if-match": `"${known.instance.revision}"` });
-      case "taken":
-        return phase === "serving" ? () => this.#awaitFree() : undefined;
-      case "listed":
-        if (phase === "gone") return () => this.#deregister(known.incarnation);
-        // Otherwise the next renewal shows which cluster this is.
-        return this.#isIncarnationSafe ? this.#nextChange(known) : undefined;
-    }
-  }
-
-  /** One field at a time, so that a refused host does not hold back the status. */
-  #nextChange(listed: Listed): Step | undefined {
-    if (this.#drained !== undefined) return () => this.#drain(listed);
-    const proposals = this.#wanted.next();
-    if (proposals.length > 0) return () => this.#change(listed, changeOf(proposals), proposals);
-    const { status = "up", host } = this.#wanted.declaration();
-    if (status !== listed.status) return () => this.#change(listed, { status }, []);
-    return host === listed.host ? undefined : () => this.#change(listed, { host }, []);
-  }
-
-  #register(headers: Readonly<Record<string, string>>): Promise<void> {
+  #register(precondition: Readonly<Record<string, string>>): Promise<void> {
     const proposals = this.#wanted.together();
     const declaration = this.#wanted.declaration(proposals);
     const { checks, session } = this.#parts;
-    return this.#write(
-      { method: "PUT", headers, body: { ...declaration, checks, session } },
-      ({ body, source }, sentAt) => {
+    return this.#write({
+      kind: "register",
+      call: { method: "PUT", headers: precondition, body: { ...declaration, checks, session } },
+      onSuccess: ({ body, source }, sentAt) => {
         const { status = "up", host } = declaration;
-        const { incarnation } = (this.#last = body.instance);
+        const { incarnation } = body.instance;
+        this.#last = body.instance;
         this.#known = { kind: "listed", cluster: source.cluster, incarnation, status, host };
         this.#owner.registered(body, sentAt);
         this.#wanted.accept(proposals);
       },
-      (error) => {
+      onError: (error) => {
         if (error.code === "precondition_failed") this.#known = { kind: "unsure" };
-        // The instance is registered without the changes, which then follow one by one.
-        else if (refusesChange(error) && proposals.length > 0)
-          for (const one of proposals) one.isAlone = true;
+        // The instance is then registered without the changes, which follow one by one.
+        else if (refusesChange(error) && proposals.length > 0) sendSeparately(proposals);
         else throw error;
       },
-    );
+    });
   }
 
-  #change(listed: Listed, change: DeclarationChange, proposals: readonly Proposal[]): Promise<void> {
-    const wanted = this.#wanted.declaration(proposals);
-    const status = change.status === undefined ? undefined : (wanted.status ?? "up");
-    // A patch that names no incarnation ends an operator's drain. Its precondition is the revision of the response before.
-    const mayEndDrain = proposals.length > 0 && status !== undefined && status !== "draining";
-    const ifRevision = mayEndDrain ? listed.drainedAt : undefined;
-    const condition =
-      ifRevision === undefined
-        ? { query: queryString({ incarnation: listed.incarnation }) }
-        : { headers: { "if-match": `"${ifRevision}"` } };
+  #patch(patch: Patch): Promise<void> {
+    const { listed, change } = patch;
+    const precondition =
+      patch.operatorDrain === "end"
+        ? { headers: { "if-match": `"${listed.drainedAt}"` } }
+        : { query: queryString({ incarnation: listed.incarnation }) };
     listed.drainedAt = undefined;
+    // Until the response arrives, the cluster may have the old value or the new one.
+    const { status, host } = change;
     if (status !== undefined) listed.status = undefined;
-    if (change.host !== undefined) listed.host = undefined;
-    return this.#write(
-      { method: "PATCH", ...condition, body: { ...change, status } },
-      ({ body: { instance }, source }, sentAt) => {
-        if (this.#known !== listed) return;
-        if (source.cluster !== listed.cluster) return this.unlisted("other_cluster");
-        listed.status = status ?? listed.status;
-        listed.host = change.host ?? listed.host;
-        this.#last = instance;
-        this.#owner.changed(instance, sentAt);
-        // An override hides a drain.
-        const mayBeDrained = instance.status === "draining" || "override" in instance;
-        if (mayEndDrain && ifRevision === undefined && mayBeDrained) listed.drainedAt = instance.revision;
-        else this.#wanted.accept(proposals);
-      },
-      (error) => {
-        if (this.#isUnlistedBy(error, listed) || error.code === "precondition_failed") return;
-        const [first] = proposals;
-        if (first === undefined || !refusesChange(error)) throw error;
-        if (proposals.length > 1) for (const one of proposals) one.isAlone = true;
-        else if (!this.#wanted.drop(first, error)) this.#owner.dropped(error);
-      },
-    );
+    if (host !== undefined) listed.host = undefined;
+    return this.#write({
+      kind: "patch",
+      call: { method: "PATCH", ...precondition, body: change },
+      onSuccess: (response, sentAt) => this.#patchSucceeded(patch, response, sentAt),
+      onError: (error) => this.#patchFailed(patch, error),
+    });
+  }
+
+  #patchSucceeded(patch: Patch, { body, source }: Answer<RegisterResponse>, sentAt: number): void {
+    const { listed, change, proposals } = patch;
+    const { instance } = body;
+    // That registration has ended meanwhile.
+    if (this.#known !== listed) return;
+    if (source.cluster !== listed.cluster) return this.unlisted("other_cluster");
+    listed.status = change.status ?? listed.status;
+    listed.host = change.host ?? listed.host;
+    this.#last = instance;
+    this.#owner.changed(instance, sentAt);
+    // An override hides a drain.
+    const mayBeDrained = instance.status === "draining" || "override" in instance;
+    // The proposals then stay open, so the loop sends them again, and that patch ends the drain.
+    if (patch.operatorDrain === "detect" && mayBeDrained) listed.drainedAt = instance.revision;
+    else this.#wanted.accept(proposals);
+  }
+
+  #patchFailed({ listed, proposals }: Patch, error: RegistryError): void {
+    if (this.#noteIfUnlisted(error, listed)) return;
+    // The instance has changed since the drain was detected, so the loop detects it again.
+    if (error.code === "precondition_failed") return;
+    if (proposals.length === 0 || !refusesChange(error)) throw error;
+    if (proposals.length > 1) return sendSeparately(proposals);
+    const hasToldCaller = this.#wanted.drop(proposals[0]!, error);
+    if (!hasToldCaller) this.#owner.dropped(error);
   }
 
   async #drain(listed: Listed): Promise<void> {
     try {
-      const { body } = await this.#call<{ readonly polling?: Polling }>({
+      const { body } = await this.#call<DrainResponse>({
         method: "POST",
         path: `${exactInstancePath(this.#name)}/drain`,
         query: queryString({ incarnation: listed.incarnation }),
@@ -337,27 +329,28 @@ export class Reconciler {
         attemptTimeoutMs: clusterWaitMs,
       });
       listed.status = "draining";
-      this.#endDrain(body);
+      this.#endDrainWait(body);
     } catch (error) {
-      if (!(error instanceof RegistryError) || !this.#isUnlistedBy(error, listed)) throw error;
+      if (!(error instanceof RegistryError) || !this.#noteIfUnlisted(error, listed)) throw error;
     }
   }
 
   #deregister(incarnation: number): Promise<void> {
-    return this.#write(
-      { method: "DELETE", query: queryString({ incarnation }) },
-      () => (this.#known = { kind: "absent" }),
-      (error) => {
+    return this.#write({
+      kind: "deregister",
+      call: { method: "DELETE", query: queryString({ incarnation }) },
+      onSuccess: () => (this.#known = { kind: "absent" }),
+      onError: (error) => {
         if (error.code === "superseded") this.#known = { kind: "taken" };
         // A backup may have brought back an earlier incarnation.
         else if (error.code === "not_registered") this.#known = { kind: "unsure" };
         else throw error;
       },
-    );
+    });
   }
 
   /** Finds out who has the id. An empty patch is never stale, and needs no right to read. */
-  async #look(): Promise<void> {
+  async #lookUp(): Promise<void> {
     try {
       const { instance } = (await this.#call<RegisterResponse>({ method: "PATCH", body: {} })).body;
       const last = this.#last;
@@ -379,38 +372,43 @@ export class Reconciler {
     this.#known = { kind: "absent" };
   }
 
-  #isUnlistedBy({ code }: RegistryError, listed: Listed): boolean {
+  /** Returns whether the error says that the registration is gone. */
+  #noteIfUnlisted({ code }: RegistryError, listed: Listed): boolean {
     if (code !== "not_registered" && code !== "superseded") return false;
     if (this.#known === listed) this.unlisted(code);
     return true;
   }
 
-  #write(call: Omit<Call, "path">, done: Write["done"], failed: Write["failed"]): Promise<void> {
+  #write(
+    write: Pick<Write, "kind" | "onSuccess" | "onError"> & { readonly call: Omit<Call, "path"> },
+  ): Promise<void> {
     const firstSentAt = this.#cluster.clock.now();
-    return this.#send({ call: { ...call, idempotencyKey: randomUUID() }, firstSentAt, done, failed });
+    return this.#send({ ...write, call: { ...write.call, idempotencyKey: randomUUID() }, firstSentAt });
   }
 
+  /** The write stays unsettled unless the response says for certain whether it took effect. */
   async #send(write: Write): Promise<void> {
     this.#unsettled = write;
     let response: Answer<RegisterResponse>;
     try {
       response = await this.#call(write.call);
       // A proxy can respond in place of a member.
-      if (write.call.method !== "DELETE" && typeof response.body.instance?.incarnation !== "number")
+      if (write.kind !== "deregister" && typeof response.body.instance?.incarnation !== "number")
         throw new RegistryError("unavailable", `${response.server} is not a Rollcall member`, {
           retryable: true,
         });
     } catch (error) {
       if (this.#interrupted.signal.aborted) throw error;
       const failure = asRegistryError(error);
-      const isResult = isRefusal(failure) && failure.status !== 401 && failure.status !== 403;
-      if (failure.outcome === "unknown" || (write.hasResult && !isResult)) throw failure;
+      if (failure.outcome === "unknown") throw failure;
+      // The repeat has failed before it could fetch the result.
+      if (write.hasResult && !isResultOfWrite(failure)) throw failure;
       this.#unsettled = undefined;
-      return write.failed(failure);
+      return write.onError(failure);
     }
     this.#unsettled = undefined;
     this.#parts.wrote(response.source.cluster, response.body.revision);
-    write.done(response, write.firstSentAt);
+    write.onSuccess(response, write.firstSentAt);
   }
 
   /**
@@ -447,4 +445,14 @@ export class Reconciler {
 /** A token that is not accepted says nothing about the change. */
 function refusesChange(error: RegistryError): boolean {
   return isRefusal(error) && error.code !== "unauthenticated";
+}
+
+/** The cluster checks the token before it looks for a stored result. */
+function isResultOfWrite(error: RegistryError): boolean {
+  return isRefusal(error) && error.status !== 401 && error.status !== 403;
+}
+
+/** The cluster has refused these proposals together. One request for each shows which of them is wrong. */
+function sendSeparately(proposals: readonly Proposal[]): void {
+  for (const proposal of proposals) proposal.isAlone = true;
 }
