@@ -113,6 +113,19 @@ test.each([
   expect(fake.get("echo", "e1") !== undefined).toBe(row.isListed);
 });
 
+test.for([
+  { handler: "no handler", drains: 0 },
+  { handler: "a handler that calls shutDown()", drains: 1 },
+])("at a signal, an instance without a server and with $handler drains $drains times", async ({ drains }) => {
+  const signals = new FakeProcess();
+  const { fake, registry } = await startClient(1, { deregisterOnExit: true }, { signals });
+  await registry.register({ service: "echo", id: "e1", port: 80 });
+  if (drains > 0) signals.on("SIGTERM", () => void registry.shutDown());
+  signals.emit("SIGTERM");
+  await expect.poll(() => fake.get("echo", "e1")).toBeUndefined();
+  expect(fake.requests("POST", "/drain")).toHaveLength(drains);
+});
+
 test("a registry that does not answer holds up the end for 3 s at most", async () => {
   const signals = new FakeProcess();
   const clock = new HandClock();
