@@ -6,6 +6,7 @@ import type { Verdict } from "../../../src/api/diagnosis/verdict.ts";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import { keyspaceLimits } from "../../../src/state/keyspace/limits.ts";
 import type { Command } from "../../../src/state/machine/commands.ts";
+import { eventLimits } from "../../../src/state/machine/events.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
@@ -143,6 +144,15 @@ test("a token that fills a pool loses its own oldest items, and none of another 
     "s0",
     ...Array.from({ length: 19 }, (_, i) => `s${32 + i}`),
   ]);
+});
+
+test("the changes for watches have no shares: a token within its quota pushes out those of another", () => {
+  shrink(eventLimits, { kept: 10 });
+  limit(1_000);
+  harness.ok(register("a"), pay);
+  expect(harness.registry.eventsSince(0)).toHaveLength(1);
+  expect(repeat(20, "shop", (value) => [transaction([put("etcd/shop", value)])])).toBe(20);
+  expect(harness.registry.eventsSince(0)).toBeNull();
 });
 
 test("the leases of a token may take its quota or 16 KiB, and count for no namespace", () => {
