@@ -7,7 +7,7 @@
  * that wait for a change are counted in follow/subscriptions.ts instead.
  */
 
-import type { Priority } from "../policy.ts";
+import { priorities, type Priority } from "../policy.ts";
 import { pressureMax, type Pressure } from "./pressure.ts";
 
 export interface AdmissionLimits {
@@ -19,6 +19,9 @@ export interface AdmissionLimits {
    * the pressure. The loop is then busy with the member's own work, such as catching up after a start, and
    * refusing a few clients would not help. Requests done in this turn count, because a read ends within the turn
    * in which it begins, so that hundreds of them are never in flight together.
+   *
+   * Requests of a lower priority do not count. When a member restarts, hundreds of watches try again and again at the
+   * others. They would take each of these places, and a provider could not register before its old lease ends.
    */
   readonly servedAnyway: number;
 }
@@ -50,7 +53,10 @@ export class Admission {
   readonly #refused: (priority: Priority) => void;
   readonly #random: () => number;
   #inFlight = 0;
-  #doneInTurn = 0;
+  /** The requests that are in flight, or were done in this turn. In the order of `priorities`. */
+  readonly #recent = priorities.map(() => 0);
+  /** For each request that was done in this turn, its place in `priorities`. */
+  #doneInTurn: number[] = [];
 
   /** `refused` is called for each refusal. */
   constructor(
@@ -87,20 +93,30 @@ export class Admission {
     const { requestsMax, reserved, servedAnyway } = this.#limits;
     const places = priority === "high" ? requestsMax : requestsMax - reserved;
     const isFull = this.#inFlight >= places;
-    if (isFull || (this.#inFlight + this.#doneInTurn >= servedAnyway && this.#isTooMuch(priority)))
-      return null;
+    const rank = priorities.indexOf(priority);
+    if (isFull || (this.#recentUpTo(rank) >= servedAnyway && this.#isTooMuch(priority))) return null;
     this.#inFlight += 1;
+    this.#recent[rank]! += 1;
     let isInside = true;
     return () => {
-      if (isInside) this.#leave();
+      if (isInside) this.#leave(rank);
       isInside = false;
     };
   }
 
-  #leave(): void {
+  #recentUpTo(rank: number): number {
+    return this.#recent.reduce((sum, count, other) => (other <= rank ? sum + count : sum), 0);
+  }
+
+  #leave(rank: number): void {
     this.#inFlight -= 1;
-    if (this.#doneInTurn === 0) setImmediate(() => (this.#doneInTurn = 0));
-    this.#doneInTurn += 1;
+    if (this.#doneInTurn.length === 0) setImmediate(() => this.#endTurn());
+    this.#doneInTurn.push(rank);
+  }
+
+  #endTurn(): void {
+    for (const rank of this.#doneInTurn) this.#recent[rank]! -= 1;
+    this.#doneInTurn = [];
   }
 
   #isTooMuch(priority: Priority): boolean {

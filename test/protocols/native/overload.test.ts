@@ -60,10 +60,22 @@ test("a few requests are served at any pressure", async () => {
   const first = admission.enter("list");
   const second = admission.enter("registration");
   expect([first, second]).not.toContain(null);
-  expect(admission.enter("read")).toBeNull();
+  expect(admission.enter("list")).toBeNull();
   second?.();
   await nextTurn();
-  expect(admission.enter("read")).not.toBeNull();
+  expect(admission.enter("list")).not.toBeNull();
+});
+
+test("a storm of watches leaves those few places to registrations, and a storm of registrations is still refused", () => {
+  const admission = admissionAt(pressureMax, 2);
+  const enters = (priority: Priority): boolean => admission.enter(priority) !== null;
+  expect([enters("list"), enters("list"), enters("list")]).toEqual([true, true, false]);
+  expect([enters("registration"), enters("registration"), enters("registration")]).toEqual([
+    true,
+    true,
+    false,
+  ]);
+  expect(enters("read")).toBe(false);
 });
 
 test("requests that ended in the same turn of the event loop count as in flight", async () => {
