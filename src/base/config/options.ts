@@ -80,7 +80,7 @@ export const options = {
     "What each client port accepts when there is a --tls-cert-file. both takes TLS and plain connections at the same port, so that clients can move one by one. An entry without PORT applies to all other ports, as in both,etcd=tls. native is the port of --listen. Without --tls-cert-file, every port is plain.",
   ),
   tlsCaFile: optionalPath(
-    "The certificate authority of clients, in PEM. A client with a certificate from this CA needs no token: it has the rights of the token in --auth-tokens-file whose name is the common name (CN) of the certificate.",
+    "The certificate authority of clients, in PEM. A client with a certificate from this CA needs no token: it has the rights of the token, stored or in --auth-tokens-file, whose name is the common name (CN) of the certificate.",
   ),
   peerTlsCertFile: optionalPath(
     "This member's certificate for the peer port, in PEM. With it, members only talk over TLS, and their URLs begin with https://, unless --peer-tls-mode is both. It needs --peer-tls-key-file and --peer-tls-ca-file. It must be valid for servers and for clients. Use it on every member.",
