@@ -178,7 +178,8 @@ const help = `
 The command waits until all subscribers know, and until each consumer that polls has read again. If it says that all
 consumers know, you can stop the process. Otherwise it names those that may not know. The exit status is 1 if the time
 ran out while one of them was still expected to read.
-The drain outlasts reconnects. It ends with undrain, or when the process deregisters.
+The drain outlasts reconnects. It ends with undrain, when the process deregisters, or when the provider sets its status
+explicitly. To keep an instance out of service whatever its provider does, use override.
   ${rollcall} drain web/a1 --reason "deploy 7"
   ${rollcall} drain web --version v2
   ${rollcall} drain --host 10.0.0.7 --all-namespaces`;
