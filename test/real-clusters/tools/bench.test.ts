@@ -28,3 +28,10 @@ test.for<[string, (pid: number) => unknown]>([
   await expect.poll(members).toBe(0);
   expect(readdirSync(folder)).toEqual([]);
 });
+
+test("the restart benchmark refuses a --seconds that is no number, which would skip its wait for expiries", () => {
+  const args = ["restart", "--seconds", "30s", "--requests", "unknown"];
+  const { status, stderr } = spawnSync(script, args, { encoding: "utf8" });
+  expect(stderr).toContain("--seconds must be a number");
+  expect(status).toBe(2);
+});

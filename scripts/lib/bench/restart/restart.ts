@@ -28,12 +28,14 @@ export async function restart(options: Readonly<Record<string, string | undefine
   const followed = Number(options["count"] ?? 5);
   if (!(followed >= 1 && count >= followed * perService))
     throw new Error(`--count must be at least 1, and --clients at least ${perService} times as much.`);
+  const seconds = options["seconds"] === undefined ? undefined : Number(options["seconds"]);
+  if (Number.isNaN(seconds))
+    throw new Error(`--seconds must be a number, such as 30, and not ${options["seconds"]}.`);
   for (const name of options["requests"]?.split(",") ?? Object.keys(kinds)) {
     const kind = kinds[name];
     if (kind === undefined) throw new Error(`${name} is not one of ${Object.keys(kinds).join(", ")}`);
     console.log(`${count} ${kind.description}, each with an instance and ${followed} lists`);
-    const afterMs =
-      options["seconds"] === undefined ? kind.leaseMs + 5_000 : Number(options["seconds"]) * 1_000;
+    const afterMs = seconds === undefined ? kind.leaseMs + 5_000 : seconds * 1_000;
     await measure(kind, count, followed, afterMs);
   }
 }
