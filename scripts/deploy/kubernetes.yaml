@@ -54,7 +54,7 @@ kind: StatefulSet
 metadata:
   name: rollcall
   # Tells the next Helm upgrade whether it would restart the pods.
-  annotations: { rollcall/pod-checksum: "729d57c7ee805cb6" }
+  annotations: { rollcall/pod-checksum: "8830128b868f82cb" }
 spec:
   serviceName: rollcall-members
   replicas: 5
