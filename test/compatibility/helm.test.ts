@@ -50,6 +50,27 @@ test("each gateway listens in the pods, and both services forward its ports", (c
   expect(() => template("gateways={eureka}")).toThrow(/gateways.*must be one of/);
 });
 
+test("the manual's values for fewer than five nodes make three members, which may share a node only in the trial", (context) => {
+  needs(context, "helm");
+  const page = readFileSync(`${deploy}/../../src/manual/kubernetes.md`, "utf8");
+  const specs = [...page.matchAll(/^\| [^|]* nodes[^|]*\| `(--set [^`]*)`/gm)].map(([, flags]) => {
+    const words = ["template", "rollcall", `${deploy}/chart`, ...flags!.split(" ")];
+    const documents = parseAllDocuments(execFileSync("helm", words, { encoding: "utf8" }));
+    return documents.map((document) => document.toJS()).find(({ kind }) => kind === "StatefulSet").spec;
+  });
+  expect(
+    specs.map(({ replicas, template: { spec } }) => ({
+      replicas,
+      isOnePerNode:
+        spec.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution !== undefined,
+      requests: spec.containers[0].resources.requests,
+    })),
+  ).toEqual([
+    { replicas: 3, isOnePerNode: true, requests: { cpu: "1", memory: "2Gi" } },
+    { replicas: 3, isOnePerNode: false, requests: { cpu: "100m", memory: "512Mi" } },
+  ]);
+});
+
 /** The values go in as a file, because Helm reads its numbers differently from those of --set. */
 function made(values: object, kind = "StatefulSet"): Json {
   const text = execFileSync("helm", ["template", "rollcall", `${deploy}/chart`, "--values", "-"], {

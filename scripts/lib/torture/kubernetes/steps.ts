@@ -111,6 +111,8 @@ async function upgradeAllButOne(release: Release): Promise<void> {
 }
 
 async function upgradeAndRollBack(release: Release): Promise<void> {
+  for (const pod of release.pods) await release.plugin("run", "wait", "can-stop", pod);
+  if ((await release.plugin("run", "backup", "-")) === "") throw new Error("The backup is empty.");
   await upgradeAllButOne(release);
   say("rolling back");
   await release.namespace.helm("rollback", "rollcall");
