@@ -22,6 +22,8 @@ import { checkWait, isElection, leaseWait } from "./waits.ts";
 const pauseFactor = 1.5;
 const departuresMax = 10_000;
 const departureLastsMs = 300_000;
+/** A client that deregisters this soon after a silence is still reconnecting. Curator then creates its node again. */
+const reconnectsWithinMs = 10_000;
 
 function isHeardTwice({ hasLease, checks }: Instance): boolean {
   return hasLease && checks.length > 0;
@@ -159,8 +161,9 @@ export function noteRegistration(
 export function noteDeparture(state: RegistryState, registration: Registration, byChecks = false): void {
   const { departures, now } = state;
   const { instance } = registration;
-  const silence = presentSilence(state, registration, byChecks);
-  if (silence === null) return;
+  const silence =
+    presentSilence(state, registration, byChecks) ?? hearingOf(registration, byChecks).lastSilence;
+  if (silence === null || silence.endedAt < now - reconnectsWithinMs) return;
   for (const [place, old] of departures) {
     if (departures.size < departuresMax && isRecent(old, now)) break;
     departures.delete(place);

@@ -97,6 +97,22 @@ describe("the living stay", () => {
     fleet.passUntilTheDeadHaveLeft();
   });
 
+  property("after a cut, when the first to return deregister and register again, as Curator does", (seed) => {
+    const fleet = new Fleet(seed, machines(30), [kinds.zookeeper]);
+    const end = cutClients(fleet);
+    fleet.pass(60_000);
+    const first = fleet.providers.filter((_, i) => i % 3 > 0);
+    for (const provider of first) {
+      provider.isCutOff = false;
+      provider.reconnect();
+    }
+    fleet.pass(500);
+    for (const provider of first) provider.registerAgain();
+    fleet.pass(10_000);
+    end();
+    fleet.pass(65_000);
+  });
+
   property("during an upgrade from 1.1.0, when most connections return sooner than the rest", (seed) => {
     const fleet = new Fleet(seed, machines(30), [kinds.nacos], versionBefore("leaderDecides"));
     const end = cutClients(fleet);

@@ -75,6 +75,19 @@ describe("a dead provider leaves at its usual time", () => {
     fleet.pass(onTime(kind) + 100);
   });
 
+  property("if the other half of its service restarts, well after a cut", (seed) => {
+    const { fleet, staging } = site(kinds.zookeeper, seed);
+    const end = cut(all(staging));
+    fleet.pass(40_000);
+    end();
+    fleet.pass(65_000);
+    for (const [first, second, ...restarting] of Object.values(staging)) {
+      fleet.kill([first!, second!], onTime);
+      for (const provider of restarting) provider.registerAgain();
+    }
+    fleet.passUntilTheDeadHaveLeft();
+  });
+
   day("in a blue-green switch", (kind, seed) => {
     const { fleet, production: blue } = site(kind, seed);
     for (const [service, { length }] of Object.entries(blue))

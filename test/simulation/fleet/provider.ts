@@ -91,6 +91,18 @@ export class Provider {
     this.#send(this.#renewal(), () => {});
   }
 
+  /** Deregisters, and registers again at the same address. Time passes meanwhile, and the fleet does not look. */
+  registerAgain(): void {
+    const removal: Command =
+      this.kind.by === "key"
+        ? { kind: "revokeLease", id: this.#keyName }
+        : { kind: "deregister", ...this.key, incarnation: null };
+    for (const command of [removal, ...this.#registration()]) {
+      this.#send(command, () => {});
+      this.#world.time.runFor(30);
+    }
+  }
+
   /** Takes a lock with the lease that announces it. Returns the name of the lock's key. */
   lock(): string {
     const name = `${this.#keyName}/lock`;

@@ -70,7 +70,10 @@ export interface PeerFacts {
   readonly isConnection: boolean;
 }
 
-/** A provider that was silent when it left. Its silence ends at that time. It keeps no instance, which may be large. */
+/**
+ * A provider that was silent when it left, or just before. Its silence ends when it left. It keeps no instance, which may
+ * be large.
+ */
 export interface Departure extends PeerFacts {
   readonly namespace: string;
   readonly silence: Silence;
