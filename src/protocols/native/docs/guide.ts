@@ -131,7 +131,7 @@ export const guide: readonly GuideSection[] = [
       "While the connection is open, the member renews the instances. The client sends no renewals.",
       `When the connection breaks, or is silent for ${seconds(defaultPresenceLimits.silenceMsMax)}, the instances are \`suspect\` at once and expire after \`lingerMs\`, unless a new connection for them reaches any member.`,
       "The response is NDJSON too. `attached`: which instances were found. `alive`: the reply to each of your lines. `lost`: a registration is over, with the `code`. `goaway`: the member stops or has too many clients, so connect to another one.",
-      "Many proxies buffer a streaming request body. Behind a proxy, send `renewedBy: client` in the first line, end the request, and send renewals yourself. The open response then shows that the client is alive.",
+      "Many proxies buffer a streaming request body. Behind a proxy, send `renewedBy: client` in the first line, end the request, and send renewals yourself. The open response then shows that the client is alive. Silence does not end such a connection, so the instances of a frozen client stay until their leases expire. The Node client works this way.",
     ],
   },
   {
