@@ -5,7 +5,7 @@
 
 import type { Option } from "commander";
 import { rollcall } from "../base/lib/own-command.ts";
-import { CommandFailure, usageFailure } from "./exit-codes.ts";
+import { usageFailure } from "./exit-codes.ts";
 
 /** For each verb, the command that does it. */
 interface Noun {

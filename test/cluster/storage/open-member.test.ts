@@ -7,12 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { must } from "../../../src/cluster/raft/assert.ts";
-import type {
-  LogWrite,
-  StateBatch,
-  StateSnapshot,
-  StorageFailure,
-} from "../../../src/cluster/replica/ports.ts";
+import type { LogWrite, StateBatch, StateSnapshot } from "../../../src/cluster/replica/ports.ts";
 import { makeDurablePath } from "../../../src/cluster/storage/disk/durable-path.ts";
 import { inspectFolder } from "../../../src/cluster/storage/disaster/inspect.ts";
 import { openMemberStorage, type OpenedStorage } from "../../../src/cluster/storage/open-member.ts";
