@@ -10,7 +10,7 @@ export interface PollWait<Polling> {
   sleep(ms: number): Promise<unknown>;
   /** Asks for the present state. */
   ask(): Promise<Polling>;
-  /** Called with each new state that is still awaited. */
+  /** Called with each new state that is still awaited. Its `remainingMs` ends with this wait at the latest. */
   progress?(polling: Polling): void;
 }
 
@@ -23,7 +23,8 @@ export async function awaitPolls<Polling extends { readonly remainingMs: number 
   while (polling.remainingMs > 0) {
     const leftMs = wait.untilMs - wait.now();
     if (polling !== first && leftMs <= 0) break;
-    if (polling !== first) wait.progress?.(polling);
+    if (polling !== first)
+      wait.progress?.({ ...polling, remainingMs: Math.min(polling.remainingMs, leftMs) });
     await wait.sleep(Math.max(0, Math.min(leftMs, polling === first ? pauseMs.first : pauseMs.later)));
     polling = await wait.ask();
   }
