@@ -39,3 +39,12 @@ test.for([
 ] as const)("%s is an ordinary key with the value %s", ([key, value]) => {
   expect(describedInstance(key, new TextEncoder().encode(value))).toBeUndefined();
 });
+
+test("a key of gRPC's resolver needs no metadata, but must repeat its address", () => {
+  const value = Buffer.from(`{"Addr":"10.0.0.7:9001"}`);
+  expect(describedInstance("services/mail/10.0.0.7:9001", value)).toMatchObject({
+    service: "mail",
+    declared: { host: "10.0.0.7", port: 9001 },
+  });
+  expect(describedInstance("settings/mail/upstream", value)).toBeUndefined();
+});
