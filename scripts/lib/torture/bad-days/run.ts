@@ -41,40 +41,36 @@ export async function badDays({ names, atOnce, variants, against, isReal }: Opti
   const workers = Math.min(atOnce, names.length);
   console.log(`bad-days: ${workers} of ${names.length} at once. A day takes one to four minutes.`);
   const titles = variants.map(({ title }) => title);
-  const waiting = [...names];
-  const played = new Map<string, Played>();
+  const waiting = names.entries();
+  // By position, because a day may be named several times.
+  const played: Played[] = [];
   const work = async (delayMs: number): Promise<void> => {
     await sleep(delayMs);
-    for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) {
+    for (const [i, name] of waiting) {
       const reports: (Report | null)[] = [];
       for (const variant of variants) reports.push(await play({ ...variant, name, isReal }));
       const day = { title: days[name]!.title, reports };
-      played.set(name, day);
+      played[i] = day;
       console.log(`\n${day.title} (${name})\n${dayTable(day, titles)}`);
       explain(reports[0]!);
     }
   };
   await Promise.all(Array.from({ length: workers }, (_, i) => work(i * startEveryMs)));
-  console.log(
-    `\n${summaryTable(
-      names.map((name) => played.get(name)!),
-      titles,
-    )}`,
-  );
-  const failed = names.filter((name) => faultsOf(played.get(name)!.reports[0]!).length > 0);
+  console.log(`\n${summaryTable(played, titles)}`);
+  const failed = names.filter((_, i) => faultsOf(played[i]!.reports[0]!).length > 0);
   const load = `load average ${loadavg()[1]!.toFixed(1)} on ${availableParallelism()} cores`;
   console.log(
     `\n${names.length - failed.length} of ${names.length} days passed in ${Math.round(process.uptime())} s, ${load}`,
   );
   if (failed.length > 0)
     console.log(`To repeat the others, run the same command with --days ${failed.join()}`);
-  if (against !== undefined) compare(played, against);
+  if (against !== undefined) compare(names, played, against);
   return failed.length === 0;
 }
 
-function compare(played: ReadonlyMap<string, Played>, release: string): void {
+function compare(names: readonly string[], played: readonly Played[], release: string): void {
   const among = (isOne: (day: Played) => boolean): string =>
-    [...played].flatMap(([name, day]) => (isOne(day) ? name : [])).join() || "none";
+    names.filter((_, i) => isOne(played[i]!)).join() || "none";
   console.log(`Days with clearly more failed calls than in ${release}: ${among(isWorse)}`);
   console.log(`Days that could not be compared: ${among(({ reports }) => reports.includes(null))}`);
 }
