@@ -22,9 +22,10 @@ export async function awaitPolls<Polling extends { readonly remainingMs: number 
   let polling = first;
   while (polling.remainingMs > 0) {
     const leftMs = wait.untilMs - wait.now();
-    if (polling !== first && leftMs <= 0) break;
-    if (polling !== first)
+    if (polling !== first) {
+      if (leftMs <= 0) break;
       wait.progress?.({ ...polling, remainingMs: Math.min(polling.remainingMs, leftMs) });
+    }
     await wait.sleep(Math.max(0, Math.min(leftMs, polling === first ? pauseMs.first : pauseMs.later)));
     polling = await wait.ask();
   }
