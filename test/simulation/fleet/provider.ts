@@ -91,12 +91,9 @@ export class Provider {
     this.#send(this.#renewal(), () => {});
   }
 
-  /** Deregisters, and registers again at the same address. Time passes meanwhile, and the fleet does not look. */
+  /** Removes its key with the lease, and creates both again. Time passes meanwhile, without the fleet's checks. */
   registerAgain(): void {
-    const removal: Command =
-      this.kind.by === "key"
-        ? { kind: "revokeLease", id: this.#keyName }
-        : { kind: "deregister", ...this.key, incarnation: null };
+    const removal: Command = { kind: "revokeLease", id: this.#keyName };
     for (const command of [removal, ...this.#registration()]) {
       this.#send(command, () => {});
       this.#world.time.runFor(30);
