@@ -25,7 +25,11 @@ export async function ask(
 /** A provider without a connection, which simply registers again. */
 export async function repeating(register: () => Promise<unknown>): Promise<Provider> {
   await register();
-  return { reconnect: async () => void (await register()) };
+  return {
+    reconnect: async () => {
+      await register();
+    },
+  };
 }
 
 /** Of `host:port`, with anything before it. */

@@ -53,7 +53,9 @@ export const json = async (method: string, url: string, body?: object): Promise<
 const sorted = (ports: readonly number[]): number[] =>
   [...new Set(ports)].sort((left, right) => left - right);
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
-const later = (work: () => Promise<unknown>) => async (): Promise<void> => void (await work());
+const later = (work: () => Promise<unknown>) => async (): Promise<void> => {
+  await work();
+};
 
 const consul: Protocol = {
   resources: ["keys:config/"],
@@ -72,8 +74,9 @@ const consul: Protocol = {
     sorted((await json("GET", `${at}/v1/health/service/web?passing`)).map((one: Json) => one.Service.Port)),
   keys: {
     prefix: "config/",
-    write: async (at, name, value) =>
-      void (await ask(value === null ? "DELETE" : "PUT", `${at}/v1/kv/config/${name}`, value ?? undefined)),
+    write: async (at, name, value) => {
+      await ask(value === null ? "DELETE" : "PUT", `${at}/v1/kv/config/${name}`, value ?? undefined);
+    },
     read: (at, name) => ask("GET", `${at}/v1/kv/config/${name}?raw`),
     async lock(at, name) {
       const { ID } = await json("PUT", `${at}/v1/session/create`, { Behavior: "delete" });

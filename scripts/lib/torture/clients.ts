@@ -179,7 +179,10 @@ export class Clients {
     const read = this.#history.beginRead(id);
     const level = isLinearizable ? "consistency=linearizable" : `minRevision=${this.#history.revision}`;
     const answer = await fetchFrom(member, `${service}/${id}?${level}`);
-    if (!answer.ok && answer.status !== 404) return void (await answer.arrayBuffer());
+    if (!answer.ok && answer.status !== 404) {
+      await answer.arrayBuffer();
+      return;
+    }
     const body = (await answer.json()) as { readonly instance: ShownInstance };
     const fault = this.#history.endRead(read, answer.ok ? versionOf(body.instance) : null);
     if (fault !== null) this.#fault(`${member.id}, ${level}: ${fault}`);

@@ -62,7 +62,10 @@ export class WatchClient {
       headers: { accept: "application/x-ndjson" },
       signal: this.#end.signal,
     });
-    if (!answer.ok || answer.body === null) return void (await answer.arrayBuffer());
+    if (!answer.ok || answer.body === null) {
+      await answer.arrayBuffer();
+      return;
+    }
     const decoder = new TextDecoder();
     let begun = "";
     for await (const chunk of answer.body as unknown as AsyncIterable<Uint8Array>) {

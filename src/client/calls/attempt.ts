@@ -216,6 +216,7 @@ function mistakeIn({ path, init, hasStream }: ServiceRequest, error: unknown): E
   // `fetch` may have read the stream by now. Without a cause, it has not tried to connect.
   const isStreamRead = hasStream && error.cause !== undefined;
   try {
+    // oxlint-disable-next-line typescript/no-meaningless-void-operator -- only the error of the constructor is needed
     void new Request(`http://service${path}`, isStreamRead ? { ...init, body: "" } : init);
     return undefined;
   } catch (mistake) {

@@ -51,13 +51,11 @@ const nameFor = memoize((key) => key.replaceAll(/[^\w.-]/g, "_").replace(/^(?![A
 function escaped(value: unknown): string {
   const text = String(value);
   if (/^[\w.:/$-]*$/.test(text)) return text;
-  return (
-    text
-      // XML cannot express these at all.
-      // oxlint-disable-next-line no-control-regex
-      .replaceAll(/[\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]/g, " ")
-      .replaceAll(/[&<>"'\r]/g, (character) => entities[character as keyof typeof entities])
-  );
+  return text
+    // XML cannot express these at all.
+    // oxlint-disable-next-line no-control-regex
+    .replaceAll(/[\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]/g, " ")
+    .replaceAll(/[&<>"'\r]/g, (character) => entities[character as keyof typeof entities]);
 }
 
 /** Reads attributes, text and elements. Throws `invalid_argument` if it is not XML. */

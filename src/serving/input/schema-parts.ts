@@ -51,14 +51,12 @@ export function integerRule(min: number, max: number, unit?: "milliseconds"): st
 
 export function integer(min: number, max: number, unit?: "milliseconds"): z.ZodInt {
   const rule = integerRule(min, max, unit);
-  return (
-    z
-      .int({ error: rule })
-      .min(min, { error: rule })
-      .max(max, { error: rule })
-      // JSON allows -0, and MessagePack would send it as a float.
-      .overwrite((value) => (Object.is(value, -0) ? 0 : value))
-  );
+  return z
+    .int({ error: rule })
+    .min(min, { error: rule })
+    .max(max, { error: rule })
+    // JSON allows -0, and MessagePack would send it as a float.
+    .overwrite((value) => (Object.is(value, -0) ? 0 : value));
 }
 
 export function oneOf<const Choices extends readonly [string, ...string[]]>(

@@ -343,7 +343,9 @@ test("a leader that campaigns in a loop is not elected again, and its campaign r
 test("a claim that is on its way when the stop begins is given back", async () => {
   const { fake, registry } = await startClient();
   const stopped = new Promise((resolve) => {
-    fake.misbehave = ({ method }) => void (method === "PUT" && resolve(registry.shutDown()));
+    fake.misbehave = ({ method }) => {
+      if (method === "PUT") resolve(registry.shutDown());
+    };
   });
   await expect(registry.elect("nightly")).rejects.toMatchObject({ code: "closed" });
   await stopped;

@@ -27,7 +27,9 @@ function leaderAt(clusterTime: number) {
       return facts.isLeader;
     },
     storageFailure: null,
-    step: (input: TimelessInput) => void (input.kind === "propose" && proposed.push(input.ctx)),
+    step: (input: TimelessInput) => {
+      if (input.kind === "propose") proposed.push(input.ctx);
+    },
     wake: () => void (turns += 1),
   };
   const applier = { registry: { nextDeadline: () => facts.deadline }, base: { last: { term: 1 } } };

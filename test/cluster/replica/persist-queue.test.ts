@@ -22,7 +22,9 @@ function bench() {
   const peers = { send: (message: Message) => void sent.push(message.to) };
   const ports = { log: log as LogStore, peers: peers as PeerNetwork };
   const driver = {
-    enqueue: (input: TimelessInput) => void (input.kind === "stored" && stored.push(input.seq)),
+    enqueue: (input: TimelessInput) => {
+      if (input.kind === "stored") stored.push(input.seq);
+    },
     storageFailed: (_part: string, failure: StorageFailure) => void failures.push(failure),
   };
   const queue = new PersistQueue(

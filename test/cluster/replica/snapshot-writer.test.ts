@@ -45,7 +45,9 @@ function bench() {
     nowMs: 0,
     storageFailure: null,
     step: () => {},
-    enqueue: (input: TimelessInput) => void (input.kind === "compact" && synced.push(input.index)),
+    enqueue: (input: TimelessInput) => {
+      if (input.kind === "compact") synced.push(input.index);
+    },
     storageFailed: (_part: string, failure: StorageFailure) => void failures.push(failure),
   };
   const applier = new Applier(

@@ -21,7 +21,9 @@ test("a link works as a user of one namespace, and names each permission that th
     old.ask(method, path, parameters, { authorization: `Bearer ${accessToken}` });
   const create = async (path: string, parameters: Record<string, string>): Promise<void> => {
     await asAdmin("POST", path, parameters);
-    onTestFinished(async () => void (await asAdmin("DELETE", path, parameters)));
+    onTestFinished(async () => {
+      await asAdmin("DELETE", path, parameters);
+    });
   };
   const isVersion3 = (await old.ask("GET", "v3/admin/core/state/liveness", {}).catch(() => null)) !== null;
   const auth = (subject: string): string => (isVersion3 ? `v3/auth/${subject}` : `auth/${subject}s`);

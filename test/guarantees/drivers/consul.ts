@@ -100,7 +100,9 @@ export const drivers: readonly Driver[] = [
     provide,
     subscribe,
     store: {
-      put: async (at, name, body) => void (await ask(at, `kv/${name}`, { method: "PUT", body })),
+      put: async (at, name, body) => {
+        await ask(at, `kv/${name}`, { method: "PUT", body });
+      },
       get: async (at, name) => {
         const response = await ask(at, `kv/${name}?raw&stale`);
         return response.ok ? response.text() : null;

@@ -101,7 +101,9 @@ function driverOf(title: string, connect: (at: Endpoint) => Transport): Driver {
       (await connect(at).range({ ...below(service), serializable: true })).kvs.map(portOf),
     provide: async (at, service, port) => ({
       ...(await register(at, service, port)),
-      reconnect: async () => void (await register(at, service, port)),
+      reconnect: async () => {
+        await register(at, service, port);
+      },
     }),
     subscribe: async (at, service) => {
       const etcd = connect(at);
@@ -126,8 +128,9 @@ function driverOf(title: string, connect: (at: Endpoint) => Transport): Driver {
       };
     },
     store: {
-      put: async (at, name, value) =>
-        void (await connect(at).put({ key: Buffer.from(name), value: Buffer.from(value) })),
+      put: async (at, name, value) => {
+        await connect(at).put({ key: Buffer.from(name), value: Buffer.from(value) });
+      },
       get: async (at, name) => {
         const [found] = (await connect(at).range({ key: Buffer.from(name), serializable: true })).kvs;
         return found === undefined ? null : Buffer.from(found.value).toString();

@@ -141,15 +141,17 @@ const http: Driver = {
   title: "Nacos HTTP",
   list: async (at, service) => portsOf(await poll(at, service)),
   provide: async (at, serviceName, port) => {
-    const register = async (): Promise<void> =>
-      void (await ask(at, "POST", "ns/instance", { serviceName, ip: host, port: String(port) }));
+    const register = async (): Promise<void> => {
+      await ask(at, "POST", "ns/instance", { serviceName, ip: host, port: String(port) });
+    };
     await register();
     return { reconnect: register };
   },
   subscribe: subscribeByUdp,
   store: {
-    put: async (at, name, content) =>
-      void (await ask(at, "POST", "cs/configs", { ...configurationNamed(name), content })),
+    put: async (at, name, content) => {
+      await ask(at, "POST", "cs/configs", { ...configurationNamed(name), content });
+    },
     get: (at, name) => ask(at, "GET", "cs/configs", configurationNamed(name)),
   },
   members: {

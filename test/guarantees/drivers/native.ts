@@ -113,7 +113,9 @@ async function poll(at: Endpoint, service: string): Promise<Subscriber> {
 /** `field`: where the API has the value. */
 function storeAt(pathOf: (name: string) => string, field: string): Driver["store"] {
   return {
-    put: async (at, name, value) => void (await ask(at, "PUT", pathOf(name), { [field]: value })),
+    put: async (at, name, value) => {
+      await ask(at, "PUT", pathOf(name), { [field]: value });
+    },
     get: async (at, name) => {
       try {
         return (await ask<Record<string, string>>(at, "GET", pathOf(name)))[field]!;
@@ -157,7 +159,11 @@ export const drivers: readonly Driver[] = [
     list,
     provide: async (at, service, port) => {
       await register(at, service, port);
-      return { reconnect: async () => void (await register(at, service, port)) };
+      return {
+        reconnect: async () => {
+          await register(at, service, port);
+        },
+      };
     },
     subscribe: poll,
     store: storeAt((name) => `/v1/configurations/G/${name}`, "content"),

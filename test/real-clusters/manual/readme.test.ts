@@ -60,21 +60,19 @@ const ofKind = (kind: string, page?: string): readonly Block[] =>
 
 /** The output without everything that differs from run to run, or between a terminal and a pipe. */
 function shape(output: string): string[] {
-  return (
-    output
-      .replaceAll("./scripts/rollcall", "rollcall")
-      .replaceAll(/one more failure stops writes|tolerates \d+ failures?/g, "(so many more)")
-      .replaceAll(/\b(?:leader|follower)\b/g, "(role)")
-      .replaceAll(/\b(?:ok|down)\b/g, "(state)")
-      .replaceAll(/\d+(?:[.:T-]\d+)*Z?/g, "#")
-      .split("\n")
-      .map((line) => line.replaceAll(/[ \t]+/g, " ").trim())
-      .filter((line) => line !== "")
-      // Empty cells have dashes on a terminal.
-      .map((line) => line.replaceAll(/ -(?= |$)/g, ""))
-      // Any member may have led, and so be the killed one, of which nobody knows how far it is behind.
-      .map((line) => line.replace(/^(n# \(role\) \(state\)) #(?= )/, "$1"))
-  );
+  return output
+    .replaceAll("./scripts/rollcall", "rollcall")
+    .replaceAll(/one more failure stops writes|tolerates \d+ failures?/g, "(so many more)")
+    .replaceAll(/\b(?:leader|follower)\b/g, "(role)")
+    .replaceAll(/\b(?:ok|down)\b/g, "(state)")
+    .replaceAll(/\d+(?:[.:T-]\d+)*Z?/g, "#")
+    .split("\n")
+    .map((line) => line.replaceAll(/[ \t]+/g, " ").trim())
+    .filter((line) => line !== "")
+    // Empty cells have dashes on a terminal.
+    .map((line) => line.replaceAll(/ -(?= |$)/g, ""))
+    // Any member may have led, and so be the killed one, of which nobody knows how far it is behind.
+    .map((line) => line.replace(/^(n# \(role\) \(state\)) #(?= )/, "$1"));
 }
 
 test("every block of commands says how it is run", () => {

@@ -198,7 +198,9 @@ test(
       await deployed.get(service)?.close();
       deployed.set(service, registry);
     };
-    onTestFinished(async () => void (await Promise.all([...deployed.values()].map((one) => one.close()))));
+    onTestFinished(async () => {
+      await Promise.all([...deployed.values()].map((one) => one.close()));
+    });
     const logIn = async (): Promise<{ readonly token: string }> => {
       const { status, body } = await cluster.request<{ secret: string }>(n1, "POST", "/v1/login", {
         jwt: await issuer.jwt(),
@@ -246,7 +248,9 @@ test(
       { what: "the test ends", withinMs: 300_000, everyMs: 100 },
     );
     const stopConsuming = (): Promise<boolean> => ((isOver = true), consuming);
-    onTestFinished(async () => void (await stopConsuming()));
+    onTestFinished(async () => {
+      await stopConsuming();
+    });
 
     // A client certificate that expires.
     await doctorNames(

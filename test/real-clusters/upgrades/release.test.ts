@@ -312,8 +312,9 @@ test.each(["first", "1.3.0"] as const)(
       [upgraded, earlier],
     ] as const)
       for (const [path, bodyWith] of Object.entries(bodies)) {
-        const overwrite = async () =>
-          void (await direct.call({ method: "PUT", path, body: bodyWith("newer") }));
+        const overwrite = async () => {
+          await direct.call({ method: "PUT", path, body: bodyWith("newer") });
+        };
         const servers = await losingProxy({ first: first.clientUrl, others: others.clientUrl }, overwrite);
         await using registry = new Client.Registry({ servers, ...patience });
         const call = { method: "PUT", path, body: bodyWith("older"), idempotencyKey: first.id } as const;

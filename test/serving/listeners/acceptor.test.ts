@@ -68,7 +68,9 @@ async function servePorts(given: ServeOptions) {
       expect(await exchange(port, request("/livez"), route)).toMatch(/^HTTP\/1.1 200/),
     json: async (route: Route) =>
       expect(await exchange(etcd, request("/version"), route)).toMatch(/^HTTP\/1.1 200/),
-    grpc: async (route: Route) => void (await (await etcdClient(route)).ask("status", {})),
+    grpc: async (route: Route) => {
+      await (await etcdClient(route)).ask("status", {});
+    },
     zooKeeper: async (route: Route) => {
       const socket = await dial(zooKeeper, route);
       socket.write(new JuteWriter().int(0).long(0).int(4_000).long(0).buffer(Buffer.alloc(16)).frame());

@@ -25,7 +25,9 @@ function create({ members, token, service, host, followed, listed, noticed }: Pl
       registration.on("lost", (reason) => noticed("leases given up", reason));
       await registration.ready();
     },
-    follow: async () => void (await Promise.all(followed.map(follow))),
+    follow: async () => {
+      await Promise.all(followed.map(follow));
+    },
     close: () => registry.close(),
   };
 }

@@ -40,7 +40,9 @@ export const steps: Readonly<Record<string, Step>> = {
   "delete-all": {
     title: "Delete all pods at once",
     cost: "requests",
-    run: async ({ namespace, pods }) => void (await namespace.kubectl("delete", "pod", ...pods)),
+    run: async ({ namespace, pods }) => {
+      await namespace.kubectl("delete", "pod", ...pods);
+    },
   },
   "lose-volume": {
     title: "Delete the leader's volume, and admit its new pod",

@@ -67,8 +67,10 @@ export function withUpdate(declared: Declaration, update: Update): Declaration {
       ([key]) => isReserved(key) && !key.startsWith(added) && !key.startsWith(replaced),
     ),
   );
-  const note = (key: string, value: string | null): void =>
-    void (value === null ? hidden.delete(key) : hidden.set(key, value));
+  const note = (key: string, value: string | null): void => {
+    if (value === null) hidden.delete(key);
+    else hidden.set(key, value);
+  };
   for (const key of Object.keys(update.metadata))
     note((registered.has(key) ? replaced : added) + key, registered.get(key) ?? "");
   note(updated, (["weight", "enabled"] as const).filter((field) => update[field] !== undefined).join(","));
