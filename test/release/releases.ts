@@ -4,8 +4,8 @@
  */
 
 import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -22,22 +22,24 @@ export function releasesSince(name: ReleaseName): readonly ReleaseName[] {
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
+/** Not in node_modules, where Node refuses to run TypeScript. */
+const installed = join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "rollcall", "releases");
+
 export interface Release {
   readonly folder: string;
   /** The main file of its command line. */
   readonly program: string;
   /** The main file of its client library. */
   readonly client: string;
-  readonly remove: () => void;
 }
 
 function run(command: string, cwd: string): Promise<unknown> {
   return promisify(execFile)("bash", ["-c", `set -o pipefail; ${command}`], { cwd });
 }
 
-/** Returns a temporary folder with the sources, and without dependencies. Needs git. */
-export async function unpackSources(commit: string): Promise<string> {
-  const folder = mkdtempSync(join(tmpdir(), "rollcall-release-"));
+/** Returns a new folder with the sources, and without dependencies. Needs git. */
+export async function unpackSources(commit: string, parent = tmpdir()): Promise<string> {
+  const folder = mkdtempSync(join(parent, "rollcall-release-"));
   // In a container the checkout may belong to another user.
   const git = "git -c safe.directory='*'";
   await run(`${git} cat-file -e ${commit}`, root).catch(() => {
@@ -52,20 +54,33 @@ export async function unpackSources(commit: string): Promise<string> {
   return folder;
 }
 
-/** Needs git and npm, and takes some seconds. */
+/** The first call for a commit needs git and npm, and takes some seconds. All tests and later runs share the result. */
 export async function unpackRelease(commit: string): Promise<Release> {
-  const folder = await unpackSources(commit);
-  // A release that bundles its libraries has them in devDependencies. The optional packages are binaries of tools.
-  const isUnbundled = [releases.first, releases.second, releases.third].includes(commit);
-  const packages = isUnbundled ? "--omit=dev" : "--include=dev --omit=optional";
-  await run(
-    `npm ci ${packages} --workspaces=false --ignore-scripts --no-audit --no-fund --prefer-offline`,
-    folder,
-  );
+  const folder = join(installed, commit);
+  if (!existsSync(folder)) await install(commit, folder);
   return {
     folder,
     program: join(folder, "src/cli/main.ts"),
     client: join(folder, "src/client/registry.ts"),
-    remove: () => rmSync(folder, { recursive: true, force: true }),
   };
+}
+
+async function install(commit: string, folder: string): Promise<void> {
+  mkdirSync(installed, { recursive: true });
+  const unfinished = await unpackSources(commit, installed);
+  // A release that bundles its libraries has them in devDependencies. The optional packages are binaries of tools.
+  const isUnbundled = [releases.first, releases.second, releases.third].includes(commit);
+  const packages = isUnbundled ? "--omit=dev" : "--include=dev --omit=optional";
+  try {
+    await run(
+      `npm ci ${packages} --workspaces=false --ignore-scripts --no-audit --no-fund --prefer-offline`,
+      unfinished,
+    );
+    renameSync(unfinished, folder);
+  } catch (error) {
+    // Another test file may have installed it meanwhile.
+    if (!existsSync(folder)) throw error;
+  } finally {
+    rmSync(unfinished, { recursive: true, force: true });
+  }
 }

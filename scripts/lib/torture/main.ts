@@ -142,8 +142,7 @@ async function variantsOf(checkout: string): Promise<readonly Variant[]> {
     console.error(`--against ${against}: the releases are ${releaseNames.join(", ")}.`);
     process.exit(2);
   }
-  const { folder, remove } = await unpackRelease(releases[name]);
-  process.once("exit", remove);
+  const { folder } = await unpackRelease(releases[name]);
   const earlier = { ...own, title: against, checkout: folder };
   return [{ ...own, title: "now" }, earlier, ...others];
 }

@@ -1,6 +1,6 @@
 // Checks that the second release stored, while its members are upgraded one by one, and afterwards.
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { releases, unpackRelease } from "../../release/releases.ts";
 import { CheckTargets } from "../../support/targets/check-targets.ts";
 import { TestCluster } from "../../support/clusters/cluster.ts";
@@ -12,7 +12,6 @@ import { waitFor } from "../../support/time/wait-for.ts";
 test("checks of Consul and Nacos clients keep running through a rolling upgrade, and become typed", async (context) => {
   needsCommits(context, releases.second);
   const earlier = await unpackRelease(releases.second);
-  onTestFinished(earlier.remove);
   const targets = await CheckTargets.start(3);
   const cluster = await TestCluster.prepare();
   const ports = new Map<MemberProcess, number>();

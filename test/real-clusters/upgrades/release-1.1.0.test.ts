@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import type { Json } from "../../../src/api/types.ts";
 import { run, untilUpgraded } from "../../release/members.ts";
 import { releases, unpackRelease, type Release } from "../../release/releases.ts";
@@ -20,7 +20,6 @@ beforeEach(async (context) => {
   needsCommits(context, releases["1.1.0"]);
   earlier ??= await unpackRelease(releases["1.1.0"]);
 }, 300_000);
-afterAll(() => earlier?.remove());
 
 async function startEarlier() {
   const cluster = await TestCluster.prepare({ flags: steadyLeader });

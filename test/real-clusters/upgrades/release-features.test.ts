@@ -1,7 +1,7 @@
 // Upgrades with data that the first two releases cannot store, and from the state in which a bug left a cluster.
 
 import { writeFileSync } from "node:fs";
-import { afterAll, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { linksNamespace } from "../../../src/base/lib/link-marks.ts";
 import { startRollcall } from "../../links/move.ts";
 import { run, untilUpgraded } from "../../release/members.ts";
@@ -27,7 +27,6 @@ beforeEach(async (context) => {
   needsCommits(context, ...names.map((name) => releases[name]));
   for (const name of names) if (!unpacked.has(name)) unpacked.set(name, await unpackRelease(releases[name]));
 }, 300_000);
-afterAll(() => unpacked.forEach(({ remove }) => remove()));
 
 const instance = { host: "127.0.0.1", port: 1, ttlMs: 3_600_000 };
 

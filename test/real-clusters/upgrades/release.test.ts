@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { keyStoreNames } from "../../../src/api/key-stores.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { servedBackup } from "../../support/clusters/served-backup.ts";
@@ -51,7 +51,6 @@ beforeEach(async (context) => {
   for (const name of releaseNames)
     if (!unpacked.has(name)) unpacked.set(name, await unpackRelease(releases[name]));
 }, 300_000);
-afterAll(() => unpacked.forEach(({ remove }) => remove()));
 
 /** A write that the release does not know. */
 const news: Partial<Record<ReleaseName, { readonly path: string; readonly body: object }>> = {

@@ -1,6 +1,6 @@
 // A rolling upgrade from 1.0.0, whose members count another key of an instance after a restart than before it.
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { run, untilUpgraded } from "../../release/members.ts";
 import { releases, unpackRelease } from "../../release/releases.ts";
 import { steadyLeader, TestCluster } from "../../support/clusters/cluster.ts";
@@ -14,8 +14,7 @@ const keyOf = (prefix: string, service: string): string => base64(`${prefix}/${s
 
 test("providers with two keys withdraw one during and after the upgrade, and no member differs", async (context) => {
   needsCommits(context, commit);
-  const { program, remove } = await unpackRelease(commit);
-  onTestFinished(remove);
+  const { program } = await unpackRelease(commit);
   const cluster = await TestCluster.prepare({ flags: steadyLeader });
   const [n1, n2, n3] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
   const [port] = await freePorts(1);

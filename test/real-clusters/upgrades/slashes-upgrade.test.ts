@@ -1,6 +1,6 @@
 // A rolling upgrade from 1.2.0, whose members take a doubled slash in a Consul key as it is written.
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { run } from "../../release/members.ts";
 import { releases, unpackRelease } from "../../release/releases.ts";
 import { steadyLeader, TestCluster } from "../../support/clusters/cluster.ts";
@@ -11,8 +11,7 @@ const commit = releases["1.2.0"];
 
 test("a lock with a doubled slash has one holder during and after the upgrade", async (context) => {
   needsCommits(context, commit);
-  const { program, remove } = await unpackRelease(commit);
-  onTestFinished(remove);
+  const { program } = await unpackRelease(commit);
   const cluster = await TestCluster.prepare({ flags: steadyLeader });
   const ports = await freePorts(3);
   const start = (i: number, release?: string): void =>
