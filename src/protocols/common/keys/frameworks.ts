@@ -267,7 +267,7 @@ export const frameworks: readonly Framework[] = [
   framework({
     name: "gRPC's name resolver for etcd",
     key: "{service}/{id}",
-    value: z.object({ Addr: z.string(), Metadata: z.unknown().optional() }),
+    value: z.object({ Addr: z.string(), Metadata: z.unknown() }),
     read: ({ service, id }, { Addr, Metadata }) => {
       if (Addr !== id) return undefined;
       const metadata = Object.entries(texts.safeParse(Metadata).data ?? {});

@@ -40,11 +40,8 @@ test.for([
   expect(describedInstance(key, new TextEncoder().encode(value))).toBeUndefined();
 });
 
-test("a key of gRPC's resolver needs no metadata, but must repeat its address", () => {
-  const value = Buffer.from(`{"Addr":"10.0.0.7:9001"}`);
-  expect(describedInstance("services/mail/10.0.0.7:9001", value)).toMatchObject({
-    service: "mail",
-    declared: { host: "10.0.0.7", port: 9001 },
-  });
-  expect(describedInstance("settings/mail/upstream", value)).toBeUndefined();
+test("a setting with only an address stays an ordinary key, so its writer needs no right to a service", () => {
+  const key = "settings/db/10.0.0.5:5432";
+  expect(describedInstance(key, Buffer.from(`{"Addr":"10.0.0.5:5432"}`))).toBeUndefined();
+  expect(describedInstance(key, Buffer.from(`{"Addr":"10.0.0.5:5432","Metadata":null}`))).toBeDefined();
 });
