@@ -171,7 +171,8 @@ export function noteDeparture(state: RegistryState, registration: Registration, 
   const departure = {
     ...peerFactsOf(registration),
     namespace: instance.namespace,
-    silence: { ...silence, endedAt: now },
+    silence: { ...silence, endedAt: Math.min(silence.endedAt, now) },
+    hadReturned: silence.endedAt <= now,
   };
   departures.delete(placeOf(instance));
   departures.set(placeOf(instance), departure);
@@ -218,7 +219,8 @@ export function lastSilenceOf(
   const earlier = departures.get(placeOf(instance));
   const isSuccessor =
     earlier !== undefined && earlier.silence.heardAt <= heardSince && isRecent(earlier, heardSince);
-  return isSuccessor ? { ...earlier.silence, endedAt: heardSince } : null;
+  if (!isSuccessor) return null;
+  return earlier.hadReturned ? earlier.silence : { ...earlier.silence, endedAt: heardSince };
 }
 
 function placeOf({ namespace, service, declared }: Instance): string {

@@ -1,6 +1,6 @@
 // How long the dead may stay, in the simulator. For more seeds: SEED=$RANDOM FUZZ=20 npm run unit -- ordinary-days
 
-import { describe } from "vitest";
+import { describe, expect } from "vitest";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import { Fleet } from "../../simulation/fleet/fleet.ts";
 import { property } from "../../simulation/fleet/property.ts";
@@ -85,6 +85,24 @@ describe("a dead provider leaves at its usual time", () => {
       fleet.kill([first!, second!], onTime);
       for (const provider of restarting) provider.registerAgain();
     }
+    fleet.passUntilTheDeadHaveLeft();
+  });
+
+  property("if the other half of its service restarts just after a short cut", (seed) => {
+    const { fleet, staging } = site(kinds.zookeeper, seed);
+    const end = cut(all(staging));
+    fleet.pass(18_000);
+    end();
+    for (const provider of all(staging)) provider.reconnect();
+    fleet.pass(9_000);
+    const dead = Object.values(staging).flatMap(([first, second, ...restarting]) => {
+      fleet.kill([first!, second!], (kind) => onTime(kind) + returnMs(kind));
+      for (const provider of restarting) provider.registerAgain();
+      return [first!, second!];
+    });
+    fleet.pass(onTime(kinds.zookeeper));
+    // One that has not renewed since the cut may be held for that cut, with or without the restarts.
+    expect(dead.filter((provider) => fleet.isListed(provider)).length).toBeLessThan(dead.length / 2);
     fleet.passUntilTheDeadHaveLeft();
   });
 

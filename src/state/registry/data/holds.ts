@@ -70,13 +70,12 @@ export interface PeerFacts {
   readonly isConnection: boolean;
 }
 
-/**
- * A provider that was silent when it left, or just before. Its silence ends when it left. It keeps no instance, which may
- * be large.
- */
+/** A provider that was silent when it left, or just before. It keeps no instance, which may be large. */
 export interface Departure extends PeerFacts {
   readonly namespace: string;
+  /** It ends when the provider returned, or else when it left. */
   readonly silence: Silence;
+  readonly hadReturned: boolean;
 }
 
 export interface HoldInEffect extends Omit<TroubleSpan, "lastAt"> {
