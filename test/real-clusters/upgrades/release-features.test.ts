@@ -3,7 +3,9 @@
 import { writeFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
 import { linksNamespace } from "../../../src/base/lib/link-marks.ts";
-import { startRollcall } from "../../links/move.ts";
+import { tokenFlags } from "../../compatibility/clients.ts";
+import { linkGrants, startRollcall } from "../../links/move.ts";
+import { protocols } from "../../links/protocols.ts";
 import { run, untilUpgraded } from "../../release/members.ts";
 import {
   releases,
@@ -15,7 +17,7 @@ import {
 import { CheckTargets } from "../../support/targets/check-targets.ts";
 import { steadyLeader, TestCluster } from "../../support/clusters/cluster.ts";
 import { freePorts } from "../../support/machine/free-ports.ts";
-import type { MemberProcess } from "../../support/clusters/member-process.ts";
+import { compileCache, type MemberProcess } from "../../support/clusters/member-process.ts";
 import { needsCommits } from "../../support/needs.ts";
 import { listAt } from "../../support/clients/registrations.ts";
 import { ShellProcess } from "../../support/machine/shell-process.ts";
@@ -113,6 +115,72 @@ test.each(names)(
     await expect.poll(statusOfChecked).toMatchObject({ status: "down" });
     await west.cluster.request(west.cluster.members[0]!, "PUT", "/v1/services/remote/instances/b", instance);
     await expect.poll(copies, { message: link.command }).toHaveLength(2);
+  },
+);
+
+// A link recognises the gateway of 1.3.0 by a header in etcd, and by its revision in ZooKeeper.
+test.for([
+  { kind: "etcd", prefix: "web.rpc/" },
+  { kind: "zookeeper", prefix: "/dubbo" },
+] as const)(
+  "links of 1.3.0 and of today take over each other's copies from $kind, before and after the member's upgrade",
+  async ({ kind, prefix }) => {
+    const programs = { "1.3.0": unpacked.get("1.3.0")!.program, today: "src/cli/main.ts" };
+    const protocol = protocols[kind];
+    const keys = protocol.keys!;
+    const cluster = await TestCluster.prepare({ size: 1, flags: steadyLeader });
+    const member = cluster.member("n1");
+    const gateway = `127.0.0.1:${(await freePorts(1))[0]}`;
+    const tokens = tokenFlags(cluster, { link: linkGrants(...protocol.resources, "keys:rollcall-links/") });
+    run(member, programs["1.3.0"], { ...tokens, [`${kind}-listen`]: gateway });
+    const [{ at: there }] = await Promise.all([startRollcall(kind), cluster.ready()]);
+    const here = `admin@${gateway}`;
+    const contents = async (at: string): Promise<object> => ({
+      providers: await protocol.consume(at),
+      ...Object.fromEntries(
+        await Promise.all(
+          ["kept", "changed", "deleted", "differs", "own"].map(async (key) => [
+            key,
+            await keys.read(at, key),
+          ]),
+        ),
+      ),
+    });
+    await protocol.provide(there, 1);
+    await protocol.provide(here, 2);
+    for (const key of ["kept", "differs"]) await keys.write(there, key, "there");
+    for (const key of ["own", "differs"]) await keys.write(here, key, "here");
+
+    const takeTurn = async (release: keyof typeof programs, turn: string): Promise<void> => {
+      const mustHave = async (providers: readonly number[], deleted: string | null): Promise<void> => {
+        const shared = { providers, kept: "there", changed: turn, deleted };
+        await expect
+          .poll(() => Promise.all([there, here].map(contents)), { message: turn })
+          .toEqual([
+            { ...shared, differs: "there", own: null },
+            { ...shared, differs: "here", own: "here" },
+          ]);
+      };
+      // Only the records of the previous process allow this one to replace the copy of `changed`.
+      for (const key of ["changed", "deleted"]) await keys.write(there, key, turn);
+      const deregister = await protocol.provide(there, 3);
+      const link = new ShellProcess(
+        `env NODE_COMPILE_CACHE=${compileCache} ${process.execPath} ${programs[release]} link run old ${kind}://${there} --gateway ${kind}://${gateway} --prefix ${prefix} --keys ${keys.prefix} --server ${member.clientUrl} --token link`,
+      );
+      await mustHave([1, 2, 3], turn);
+      await deregister();
+      await keys.write(there, "deleted", null);
+      await mustHave([1, 2], null);
+      link.signal("SIGTERM");
+      expect(await link.ended(), turn).toBe(0);
+    };
+    await takeTurn("1.3.0", "all of 1.3.0");
+    await takeTurn("today", "the link is upgraded");
+    await member.kill("SIGTERM");
+    run(member);
+    await cluster.ready();
+    await takeTurn("1.3.0", "the member is upgraded, and the link is rolled back");
+    await takeTurn("today", "all of today");
   },
 );
 
