@@ -1,6 +1,6 @@
 // How long the dead may stay, in the simulator. For more seeds: SEED=$RANDOM FUZZ=20 npm run unit -- ordinary-days
 
-import { describe, expect } from "vitest";
+import { describe } from "vitest";
 import { versionBefore } from "../../../src/state/common/versions.ts";
 import { Fleet } from "../../simulation/fleet/fleet.ts";
 import { property } from "../../simulation/fleet/property.ts";
@@ -102,7 +102,9 @@ describe("a dead provider leaves at its usual time", () => {
     });
     fleet.pass(onTime(kinds.zookeeper));
     // One that has not renewed since the cut may be held for that cut, with or without the restarts.
-    expect(dead.filter((provider) => fleet.isListed(provider)).length).toBeLessThan(dead.length / 2);
+    const late = dead.filter((provider) => fleet.isListed(provider));
+    if (late.length >= dead.length / 2)
+      throw new Error(`${late.length} of ${dead.length} dead are still listed`);
     fleet.passUntilTheDeadHaveLeft();
   });
 
