@@ -152,9 +152,9 @@ test("a caller that leaves ends its blocking query at the member", async () => {
   expect(second.requests).toEqual([]);
 });
 
-test("a member gets the caller's token or the default token, and never the agent's", async () => {
+test("a member gets the caller's token or the default token, and never that of the agent or of DNS", async () => {
   const { first, callers, ask } = await start();
-  callers.useTokens({ agentToken: "agent" });
+  callers.useTokens({ agentToken: "agent", dnsToken: "dns" });
   await ask("GET", "/v1/kv/a");
   callers.useTokens({ agentToken: "agent", defaultToken: "default", dnsToken: "dns" });
   await ask("GET", "/v1/kv/a");
@@ -168,6 +168,17 @@ test("a member gets the caller's token or the default token, and never the agent
     "header",
     "bearer",
   ]);
+});
+
+test("DNS queries have the DNS token or the default token, and never the agent's", () => {
+  const callers = new Callers([]);
+  const tokens = [{ dnsToken: "dns", defaultToken: "default" }, { defaultToken: "default" }, {}].map(
+    (settings) => {
+      callers.useTokens({ agentToken: "agent", ...settings });
+      return callers.dnsToken;
+    },
+  );
+  expect(tokens).toEqual(["dns", "default", ""]);
 });
 
 test("a caller can name neither its address nor its node", async () => {

@@ -165,6 +165,27 @@ test("a TTL expires on time, and a service that stays critical is removed", asyn
   expect(await put("check/pass/service:web", "web")).toBe(404);
 });
 
+test.for<[string, ...[path: string, body?: object][]]>([
+  ["passes again", ["check/pass/service:web"]],
+  ["is removed", ["check/deregister/service:web"]],
+  [
+    "is replaced by a probe",
+    ["service/register", { Name: "web", Check: { TCP: "localhost:1", Interval: "10s" } }],
+  ],
+  ["loses its deadline", ["service/register", { Name: "web", Check: { TTL: "1h" } }]],
+  ["is gone after a new registration", ["service/deregister/web"], ["service/register", { Name: "web" }]],
+])("a service stays if its critical check %s", async ([, ...requests]) => {
+  const { clock, put, snapshot } = await start();
+  await put("service/register", "admin", {
+    ...web,
+    Check: { TTL: "1h", DeregisterCriticalServiceAfter: "1m" },
+  });
+  await clock.advance(30_000);
+  for (const [path, body] of requests) expect(await put(path, "admin", body)).toBe(200);
+  await clock.advance(600_000);
+  expect(snapshot().services.map(({ body }) => body.ID)).toEqual(["web"]);
+});
+
 test("a critical service is not removed while the cluster is away", async () => {
   const { clock, put, statuses, world } = await start();
   await put("service/register", "web", {
@@ -360,6 +381,35 @@ test.for([
     else utimesSync(file, new Date(), new Date(Date.now() - 61_000));
   });
   expect(statuses()).toEqual(["service:db critical", "service:web:1 critical", `service:web:2 ${daily}`]);
+});
+
+test("at a restart, a file wins over a stored registration with the same id", async () => {
+  const { put, restart, folder, snapshot } = await start();
+  await put("service/register", "web", { ...web, Port: 1 });
+  const service = { name: "web", port: 2, check: { tcp: "localhost:2", interval: "10s" } };
+  await restart(() => writeFiles(folder, { "a.json": { service } }));
+  expect(snapshot()).toMatchObject({
+    services: [{ body: { ID: "web", Port: 2 } }],
+    checks: [{ id: "service:web", type: "tcp" }],
+  });
+});
+
+test("at a restart, a stored check is dropped if its service has left the files", async () => {
+  const { put, restart, folder, statuses } = await start({ "a.json": probed() });
+  await put("check/register", "admin", { Name: "added", ServiceID: "db", TTL: "1h" });
+  await put("check/register", "admin", { Name: "disk", TTL: "1h" });
+  await restart(() => rmSync(`${folder}/a.json`));
+  expect(statuses()).toEqual(["disk critical"]);
+});
+
+test("after a crash during a save, later changes are saved", async () => {
+  const { put, restart, file, snapshot, world } = await start();
+  await put("service/register", "web", web);
+  await restart(() => writeFileSync(`${file}.new`, '{"services":['));
+  await put("service/deregister/web", "web");
+  await put("service/register", "pay", { Name: "pay" });
+  await restart();
+  expect([snapshot().services.map(({ body }) => body.ID), world.logged]).toEqual([["pay"], []]);
 });
 
 test("a state file that is damaged or cannot be written is logged once, and stops nothing", async () => {

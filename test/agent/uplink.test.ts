@@ -1,6 +1,6 @@
 /** Uplinks of agents, and a member. Only the test moves their clock and the cluster time. */
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
@@ -71,6 +71,7 @@ async function site() {
     consul.ask(method, path, body, { "X-Consul-Token": token, "X-Rollcall-Node": "web-1" });
   return {
     member,
+    dataDir,
     launch,
     ask,
     read: async (path: string) => (await ask("GET", path)).json,
@@ -332,6 +333,14 @@ test("a machine may change its token, and another machine gets its name only whe
   await start(other);
   expect(await read("/health/service/pay-web?passing")).toMatchObject([{ Node: { Address: "192.0.2.2" } }]);
   expect(member.registry.instance(shopKey)!.declared.host).toBe("192.0.2.2");
+});
+
+test("only the agent's user can read the key of the machine, and a data folder that the agent makes", async () => {
+  const { start, dataDir } = await site();
+  const made = join(dataDir, "new");
+  await start({ dataDir: made });
+  const modes = [made, join(made, "rollcall-node-key")].map((path) => statSync(path).mode & 0o777);
+  expect(modes).toEqual([0o700, 0o600]);
 });
 
 test("an agent does not decide about an instance that only has its name as a host", async () => {
