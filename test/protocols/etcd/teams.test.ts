@@ -24,6 +24,8 @@ async function twoTeams() {
       aToken("reader", { read: ["keys:a-"] }),
       { ...aToken("write-only"), rights: ["write"] },
       aToken("writer", { write: ["keys", "services"] }),
+      aToken("all-keys", { write: ["keys", "services:a-"] }),
+      aToken("all-services", { write: ["keys:a-", "services"] }),
     ],
   );
   const as = (token: string): EtcdClient => {
@@ -88,6 +90,33 @@ test("a request that names a hidden key is refused, whether or not the key exist
   await expect(a.ask("compact", { revision: 1 })).rejects.toMatchObject(denied);
 });
 
+test("a transaction cannot reach the key of another team in either branch, or in a nested one", async () => {
+  const { a, b } = await twoTeams();
+  const key = bytes("b-password");
+  await b.ask("put", { key, value: bytes("secret") });
+  const own = { put: { key: bytes("a-key") } };
+  const compare = [{ key: bytes("a-missing"), target: 3, value: bytes("1") }];
+  for (const foreign of [{ put: { key } }, { deleteRange: { key } }, { range: { key } }])
+    for (const txn of [{ success: [own, foreign] }, { compare, failure: [own, foreign] }]) {
+      await expect(a.ask("txn", txn)).rejects.toMatchObject(denied);
+      await expect(a.ask("txn", { success: [{ txn }] })).rejects.toMatchObject(denied);
+    }
+  expect(Buffer.from((await b.ask("range", { key })).kvs[0]!.value).toString()).toBe("secret");
+  expect(await a.ask("txn", { compare, failure: [own] })).toMatchObject({ succeeded: false });
+});
+
+test("a token deletes a range only if the range ends within its prefix", async () => {
+  const { a, as } = await twoTeams();
+  const admin = as("admin");
+  for (const key of ["a-key", "a.key"]) await admin.ask("put", { key: bytes(key) });
+  const deleteUpTo = (end: string) => a.ask("deleteRange", { key: bytes("a-"), rangeEnd: bytes(end) });
+  // "." is the byte after "-", so the range of the prefix ends at "a.".
+  for (const end of ["a.z", "a.\0", "a/", "b", "\0"])
+    await expect(deleteUpTo(end), JSON.stringify(end)).rejects.toMatchObject(denied);
+  await deleteUpTo("a.");
+  expect(texts((await admin.ask("range", all)).kvs)).toEqual(["a.key"]);
+});
+
 test("a transaction that only reads needs only the right to read, and no entry in the log", async () => {
   const { a, as, member } = await twoTeams();
   const key = bytes("a-key");
@@ -119,10 +148,25 @@ test("a key that announces an instance needs the right for its service, also bel
   await a.ask("put", { key: bytes("shared/database/1"), value: bytes("10.0.0.1:5432") });
 });
 
+test("a token that may write all keys removes only the providers of its own services", async () => {
+  const { a, b, as, member } = await twoTeams();
+  await announce(a, "a-web.rpc/1");
+  await announce(b, "b-web.rpc/1");
+  await expect(as("all-keys").ask("deleteRange", all)).rejects.toMatchObject(denied);
+  expect(member.registry.instanceCount).toBe(2);
+  await as("all-keys").ask("deleteRange", { key: bytes("a-"), rangeEnd: bytes("a.") });
+  expect(member.registry.instanceCount).toBe(1);
+  await as("writer").ask("deleteRange", all);
+  expect(member.registry.instanceCount).toBe(0);
+});
+
 test("a lease is used and ended only by its owner, also after a rotation, or by an operator", async () => {
   const { a, b, as } = await twoTeams();
   const [first, second] = [await announce(as("a-old"), "a-web/1"), await announce(a, "a-web/2")];
   await expect(b.ask("put", { key: bytes("b-key"), lease: first })).rejects.toMatchObject(denied);
+  await expect(as("all-services").ask("put", { key: bytes("a-key"), lease: first })).rejects.toMatchObject(
+    denied,
+  );
   const renewals = b.keepAlive();
   renewals.send({ id: first });
   await expect(renewals.next()).rejects.toMatchObject(denied);

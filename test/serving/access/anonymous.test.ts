@@ -44,6 +44,22 @@ test.for([
   expect((await register("a")).status).toBe(status);
 });
 
+test("a change of the grants or the networks applies to the next request", async () => {
+  const { ask, get, register } = await opened();
+  const statuses = async (): Promise<number[]> => [
+    (await get("/v1/services")).status,
+    (await register("a")).status,
+  ];
+  const change = (body: object) => ask("PUT", "/v1/anonymous", { body, headers: asAdmin });
+  expect(await statuses()).toEqual([200, 201]);
+  await change({ grants: { read: ["services"] } });
+  expect(await statuses()).toEqual([200, 403]);
+  await change({ grants: writing, networks: ["10.0.0.0/8"] });
+  expect(await statuses()).toEqual([401, 401]);
+  await change({ grants: writing });
+  expect(await statuses()).toEqual([200, 200]);
+});
+
 test("a quota and the audit trail apply to requests without a token", async () => {
   const { ask, get, register } = await opened();
   await ask("PUT", "/v1/quotas/token/@anonymous", { body: { instances: 1 }, headers: asAdmin });

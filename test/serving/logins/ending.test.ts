@@ -49,6 +49,24 @@ test("a login follows the grants of its token, outlasts a rotation, and ends wit
   expect(await works(secret)).toBe(false);
 });
 
+test("a login and its subscriptions end when its token expires", async () => {
+  const { logIn, as, works, core } = await withIssuer();
+  await as("admin", "DELETE", "/v1/tokens/shop");
+  await as("admin", "POST", "/v1/tokens", {
+    name: "shop",
+    grants: { read: ["services"] },
+    lifetimeMs: 2 * 3_600_000,
+  });
+  const secret = await logIn();
+  const subscription = core.identify(aRequest(noOutput, secret), policies.readService).subscribe();
+  pass(1);
+  expect(await works(secret)).toBe(true);
+  pass(2);
+  expect((await as("admin", "GET", "/v1/logins")).json.logins, "its own time is not over").toHaveLength(1);
+  expect(await works(secret)).toBe(false);
+  await expect.poll(() => subscription.isRevoked).toBe(true);
+});
+
 test("logout ends one login of a person, and no token", async () => {
   const { logIn, as, works } = await withIssuer();
   const [laptop, phone] = [await logIn(), await logIn()];
