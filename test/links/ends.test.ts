@@ -118,6 +118,27 @@ test.for(["providers", "keys", "moved providers"] as const)(
   },
 );
 
+test("an unknown host is taken for the link's registry only if it lists over half of the copied providers (long)", async () => {
+  const [home, first, second] = await Promise.all([
+    serveKind("consul"),
+    serveKind("consul"),
+    serveKind("consul"),
+  ]);
+  const provide = (consul: typeof first, port: number) => consul.register(`a${port}`, { port });
+  for (const port of [1, 2, 3, 4]) await provide(first, port);
+  const context = linkContext(home.url, "old");
+  const link = startLink(context, { url: `consul://${first.at}` });
+  await expect.poll(() => listed(context, "web")).toHaveLength(4);
+  await expect.poll(async () => (await recordOf(context))?.hosts).toEqual([first.at]);
+  await link.stop();
+
+  const trySecond = () => tryOut(context, { url: `consul://${second.at}` });
+  for (const port of [1, 2]) await provide(second, port);
+  await expect(trySecond()).rejects.toThrow("does not list what the link has copied");
+  await provide(second, 3);
+  await expect(trySecond()).resolves.toBeDefined();
+});
+
 test("another registry takes over a link only when an operator says that it has moved (long)", async () => {
   const { context, link, relay, to, hosts, second } = await twoConsuls();
   await link.stop();

@@ -8,10 +8,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { parseAddress } from "../../src/links/address.ts";
 import { Followed } from "../../src/links/flow.ts";
+import { keyEntry } from "../../src/links/keys.ts";
 import { RemoteHttp } from "../../src/links/remote.ts";
 import type { Source } from "../../src/links/side.ts";
+import { ConsulKeysSide } from "../../src/links/sides/consul-keys.ts";
 import { EtcdSide } from "../../src/links/sides/etcd.ts";
 import { EurekaSide } from "../../src/links/sides/eureka.ts";
+import { RollcallSide } from "../../src/links/sides/rollcall.ts";
 import { ZooKeeperSide } from "../../src/links/sides/zookeeper.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
@@ -24,6 +27,7 @@ import { expectPrivateZnodesSkipped } from "./private-znodes.ts";
 import { relayTo } from "./relay.ts";
 
 const remote = (url: string) => ({ address: parseAddress(url), tls: {}, user: "", secret: async () => null });
+const { signal } = new AbortController();
 const allKeys = { prefixes: ["/"], written: [], mark: "old@test", isHome: false };
 
 async function firstList<Value>(side: Source<Value>) {
@@ -118,7 +122,7 @@ test("a write that fails with status 500 leaves its host, unless only its value 
   ]);
   const http = new RemoteHttp(remote(`consul://${first},${await serveJson(async () => [200, true])}`));
   onTestFinished(() => http.close());
-  const write = (path: string) => http.write({ method: "PUT", path, signal: new AbortController().signal });
+  const write = (path: string) => http.write({ method: "PUT", path, signal });
   expect(await write("/odd")).toContain("refused");
   await expect(write("/usual")).rejects.toThrow("No known Consul servers");
   expect(await write("/usual")).toBeNull();
@@ -149,6 +153,111 @@ test("a znode that has got an ACL since it was listed is not deleted", async () 
   await side.remove(entries);
   expect(await client.data("/password")).toBe("winter");
 });
+
+/** A registry with one key: the link's side for it, and a client that reads and writes the key. */
+async function serveColor(kind: "consul" | "etcd" | "zookeeper") {
+  if (kind === "consul") {
+    const { port, ask } = await serveConsul();
+    return {
+      name: "color",
+      side: new ConsulKeysSide(remote(`consul://127.0.0.1:${port}`), { prefixes: [""], isHome: false }),
+      write: (value: string) => ask("PUT", "/kv/color", value),
+      read: async () => (await ask("GET", "/kv/color?raw")).text,
+    };
+  }
+  const { at } = await serveKeys(kind);
+  const name = "/color";
+  if (kind === "etcd")
+    return {
+      name,
+      side: new EtcdSide(remote(`etcd://${at}`), allKeys),
+      write: (value: string) => askEtcd(at, "kv/put", { key: btoa(name), value: btoa(value) }),
+      read: async () => {
+        const { kvs } = await askEtcd<{ kvs?: { value: string }[] }>(at, "kv/range", { key: btoa(name) });
+        return atob(kvs?.[0]?.value ?? "");
+      },
+    };
+  const client = await zooKeeperAt(at);
+  return {
+    name,
+    side: new ZooKeeperSide(remote(`zookeeper://${at}`), allKeys),
+    write: (value: string) => client.set(name, value).catch(() => client.create(name, value)),
+    read: () => client.data(name),
+  };
+}
+
+test.for(["consul", "etcd", "zookeeper"] as const)(
+  "a key that a client has written since the link's list is neither overwritten nor deleted: %s",
+  async (kind) => {
+    const { name, side, write, read } = await serveColor(kind);
+    const facts = kind === "consul" ? "0" : "";
+    const copy = keyEntry(
+      { name, bytes: Buffer.from("copied"), facts, isLeased: false },
+      { version: "", mayAnnounce: false },
+    );
+    await write("created");
+    const entries = await firstList(side);
+    expect(await side.put([{ copy, present: undefined }], signal)).toEqual([null]);
+    expect(await read()).toBe("created");
+
+    await write("changed");
+    expect(await side.put([{ copy, present: entries[0] }], signal)).toEqual([null]);
+    expect(await side.remove(entries, signal)).toEqual([null]);
+    expect(await read()).toBe("changed");
+  },
+);
+
+test("a provider that has registered under the id of its copy since the link's list is neither overwritten nor removed", async () => {
+  const home = await serve();
+  const context = linkContext(home.url, "old");
+  const side = new RollcallSide({
+    name: "rollcall",
+    registry: context.registry,
+    namespace: "default",
+    link: "old",
+  });
+  const copyAt = (port: number) =>
+    side.fit({
+      service: "web",
+      id: "a1",
+      host: "10.0.0.1",
+      port,
+      weight: 1,
+      tags: [],
+      metadata: {},
+      status: "up",
+    });
+  await side.put([{ copy: copyAt(1), present: undefined }], signal);
+  const entries = await firstList(side);
+  expect(entries).toMatchObject([{ owner: "this link" }]);
+
+  await home.register("a1", { host: "10.0.0.1", port: 2 });
+  for (const present of [undefined, entries[0]])
+    expect(await side.put([{ copy: copyAt(3), present }], signal)).toEqual([null]);
+  expect(await listed(context, "web")).toEqual(["a1 10.0.0.1:2 up"]);
+  expect(await side.remove(entries, signal)).toEqual([null]);
+  expect(await listed(context, "web")).toEqual(["a1 10.0.0.1:2 up"]);
+});
+
+const failedRead = (What: string) => ({ Errors: [{ OpIndex: 0, What }] });
+
+test.for([
+  ["consul", 409, failedRead(`key "color" doesn't exist`), true],
+  ["consul", 409, failedRead("Permission denied"), false],
+  ["consul", 403, "ACL not found", false],
+  ["consul", 200, { Results: [{ KV: { Key: "color" } }] }, false],
+  ["etcd", 200, { header: {} }, true],
+  ["etcd", 200, { header: {}, count: "1" }, false],
+  ["etcd", 403, { message: "etcdserver: permission denied" }, false],
+] as const)(
+  "a key counts as deleted only if the registry says that it does not exist: %s responds %i %j",
+  async ([kind, status, body, isDeleted]) => {
+    const at = await serveJson(async () => [status, body]);
+    const side = new (kind === "consul" ? ConsulKeysSide : EtcdSide)(remote(`${kind}://${at}`), allKeys);
+    onTestFinished(() => side.close());
+    expect(await side.lacks("color", signal)).toBe(isDeleted);
+  },
+);
 
 test("a private znode stops nothing else, and is read when its ACL goes (long)", async () => {
   await expectPrivateZnodesSkipped((await serveKeys("zookeeper")).at);

@@ -1,9 +1,12 @@
-/** Lists and watches, against a server that sends what the test chooses. `compatibility/links/` has the real one. */
+/** Lists, watches and exports, against a server that sends what the test chooses. `compatibility/links/` has the real one. */
 
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
+import { parseAddress } from "../../src/links/address.ts";
+import { KubernetesExport } from "../../src/links/sides/kubernetes-export.ts";
 import { serve } from "../protocols/native/harness.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
 
@@ -98,4 +101,74 @@ test("a pod stays while one of two Services gives it the same name", async () =>
   watch.write(line("DELETED", slice("later", "10.1.0.2")));
   await expectIn("later").toEqual([]);
   expect(await listed(link, "api-admin")).toHaveLength(1);
+});
+
+/** Stores the Service `web` and one slice, by their kind. */
+async function storingServer() {
+  const objects = new Map<string, object>();
+  const respond = (method: string, kind: string, body: string): object | undefined => {
+    const present = objects.get(kind);
+    if (method === "GET" && kind === "services") return present;
+    if (method === "GET") return { metadata: { resourceVersion: "1" }, items: present ? [present] : [] };
+    if (method === "DELETE") return objects.delete(kind) ? {} : undefined;
+    const given = JSON.parse(body) as { metadata: object };
+    const metadata = { name: "web", uid: kind, resourceVersion: "1", ...given.metadata };
+    return objects.set(kind, { ...given, metadata }).get(kind);
+  };
+  const server = createServer((request, response) => {
+    void text(request).then((body) => {
+      const kind = request.url?.includes("/endpointslices") ? "endpointslices" : "services";
+      const result = respond(request.method ?? "", kind, body);
+      return response.writeHead(result ? 200 : 404).end(JSON.stringify(result ?? {}));
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  return { at: `127.0.0.1:${(server.address() as AddressInfo).port}`, objects };
+}
+
+test.for([
+  ["stays if it is exported, and so keeps its cluster IP", ["web"], {}, ["services"]],
+  ["goes if it is no longer exported", [], {}, []],
+  ["stays if somebody has given it a selector", [], { spec: { selector: { app: "web" } } }, ["services"]],
+  [
+    "stays if it is not the link's own",
+    [],
+    { metadata: { name: "web", uid: "other", resourceVersion: "2" } },
+    ["services"],
+  ],
+] as const)("a Service whose last instance leaves %s", async ([, exported, change, left]) => {
+  const { at, objects } = await storingServer();
+  const address = parseAddress(`kubernetes+plain://${at}/shop`);
+  const side = new KubernetesExport(
+    { address, tls: {}, user: "", secret: async () => null },
+    "shop@test",
+    new Set(exported),
+  );
+  onTestFinished(() => side.close());
+  const { signal } = new AbortController();
+  const copyAt = (host: string) => {
+    const value = {
+      service: "web",
+      id: host,
+      host,
+      port: 80,
+      weight: 1,
+      tags: [],
+      metadata: {},
+      status: "up",
+    } as const;
+    return { id: host, value, digest: "", owner: "this link", version: "" } as const;
+  };
+  const [first, last] = [copyAt("10.0.0.1"), copyAt("10.0.0.2")];
+  await side.put(
+    [first, last].map((copy) => ({ copy, present: undefined })),
+    signal,
+  );
+  await side.remove([first], signal);
+  expect([...objects.keys()]).toEqual(["services", "endpointslices"]);
+
+  objects.set("services", { ...objects.get("services"), ...change });
+  expect(await side.remove([last], signal)).toEqual([null]);
+  expect([...objects.keys()]).toEqual(left);
 });

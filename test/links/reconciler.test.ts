@@ -3,7 +3,14 @@
 import { expect, test } from "vitest";
 import { Failover, lastRank, recoveryMs, silenceMs } from "../../src/links/failover.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "../../src/links/instances.ts";
-import { isShared, keyEntry, sharedRules, type Key } from "../../src/links/keys.ts";
+import {
+  isShared,
+  keyEntry,
+  providerRules,
+  sharedRules,
+  unreadableKey,
+  type Key,
+} from "../../src/links/keys.ts";
 import { Listing } from "../../src/links/listing.ts";
 import { providerOf } from "../../src/links/provider-keys.ts";
 import { Reconciler } from "../../src/links/reconciler.ts";
@@ -169,6 +176,20 @@ function key(name: string, text: string): Entry<Key> {
     { version: text, mayAnnounce: true },
   );
 }
+
+test.for([
+  ["/web.rpc/12", "stays"],
+  ["/web.rpc", "stays"],
+  ["/web.rpc/1", "goes"],
+  ["/web", "goes"],
+] as const)("when the link may not read %s, the copy of the provider /web.rpc/12 %s", ([name, outcome]) => {
+  const source = listing([unreadableKey(name, "the link may not read it")]);
+  const target = listing<Key>([{ ...key("/web.rpc/12", "10.0.0.1:80"), owner: "this link" }]);
+  const rules = providerRules({ isProvider: () => true, isCopiedKey: () => false }, target);
+  expect(stepsOf(new Reconciler(source, target, rules), keepMs)).toEqual(
+    outcome === "stays" ? [] : ["remove /web.rpc/12"],
+  );
+});
 
 test("Dubbo's metadata follows the side that has changed it, and is reported if both have", () => {
   const name = "/dubbo/metadata/org.example.Greeter/provider/shop";
