@@ -150,14 +150,20 @@ test("a damaged snapshot is never used: it is rebuilt from the log, or the membe
   }
 });
 
-test("a damaged member keeps recovering, also after crashes, until its cluster has restored what it lost", () => {
+test("a damaged member keeps recovering and keeps its damaged segments, also after crashes, until its cluster has restored what it lost", () => {
   let machine = aFolder({ compacted: true });
   machine.corrupt("wal/0000000005.wal", (bytes) => changedAt(bytes, 100, (byte) => byte ^ 1));
+  const segmentsIn = (folder: string) =>
+    machine.files
+      .list(folder)
+      .filter((name) => name.endsWith(".wal"))
+      .map((name) => [name, machine.read(`${folder}/${name}`)]);
+  const damaged = segmentsIn("wal");
   const storage = machine.open();
   const { log } = storesOf(storage);
   const { boot } = storesOf(storage).recovered;
   expect(boot.recovering).toBe(true);
-  expect(machine.files.list("wal/damaged").length).toBeGreaterThan(0);
+  expect(segmentsIn("wal/damaged")).toEqual(damaged);
 
   const last = boot.entries.at(-1) ?? boot.base.last;
   const entries = entriesFrom(last.index + 1, 3, 3);
@@ -167,6 +173,7 @@ test("a damaged member keeps recovering, also after crashes, until its cluster h
   expect(again.report).toMatchObject({ damage: [] });
   expect(storesOf(again).recovered.boot.recovering).toBe(true);
   expect(storesOf(again).recovered.boot.entries).toHaveLength(boot.entries.length + 3);
+  expect(segmentsIn("wal/damaged")).toEqual(damaged);
 
   expect(machine.wait((done) => storesOf(again).log.markRecovered(done))).toBe(null);
   machine = machine.killed();

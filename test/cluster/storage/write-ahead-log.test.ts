@@ -166,6 +166,25 @@ test("full segments are followed by new ones, and removed when the log begins af
   expect(boot.appliedIndex).toBe(50);
 });
 
+test("a restart finds every entry after the snapshot, wherever in a segment the log was compacted", () => {
+  const { machine, storage } = Machine.withMember();
+  const { log, state } = storesOf(storage);
+  const last = 30;
+  for (let index = 2; index <= last; index += 1) persist(machine, storage, { entries: [anEntry(index, 1)] });
+  expect(machine.files.list("wal").length).toBeGreaterThan(2);
+
+  for (let index = 2; index <= last; index += 1) {
+    const base = baseAt(index, 1);
+    machine.wait((done) => state.write({ ...machine.changes([]), base, sync: true }, done));
+    expect(machine.wait((done) => log.compact(base, done))).toBe(null);
+    const again = machine.killed().open();
+    expect(again.report.damage, `compacted up to ${index}`).toEqual([]);
+    expect(storesOf(again).recovered.boot.entries.map(plainEntry)).toEqual(
+      entriesFrom(index + 1, last - index, 1).map(plainEntry),
+    );
+  }
+});
+
 test("a write to a full disk fails, and so do those behind it", () => {
   const { machine, storage } = Machine.withMember({ ...smallLimits, segmentBytesMax: 1_000_000 });
   const { log } = storesOf(storage);

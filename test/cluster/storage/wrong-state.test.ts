@@ -50,6 +50,21 @@ test("an empty mark counts, and an interrupted move is completed", async () => {
   expect((await readSurvivor(kept)).damage).toEqual([expect.stringContaining("differed")]);
 });
 
+test.for(["identity.json", "wal", "watermark"])(
+  "marked data is not used again after a start that stopped before it had moved %s",
+  async (name) => {
+    const dir = await joined();
+    const kept = join(dir, "wrong-state.1");
+    markWrongState(dir, disagreement, [peer]);
+    // Nothing can be renamed to a folder that is not empty.
+    fs.mkdirSync(join(kept, name, "obstacle"), { recursive: true });
+    await expect(started(dir)).rejects.toThrow(name);
+    fs.rmSync(join(kept, name), { recursive: true });
+    expect(await started(dir)).toEqual({ clusterId: null, kept: { dir: kept, peers: [peer] } });
+    expect(fs.readdirSync(kept)).toContain(name);
+  },
+);
+
 test("a recovery begins with a marked folder only if no other is named", async () => {
   const dir = await joined();
   markWrongState(dir, disagreement, [peer]);
