@@ -197,6 +197,21 @@ test("a damaged member is still recovering after a crash in the middle of the re
   }
 });
 
+test("a member that is killed in the middle of the repair keeps all its damaged segments", () => {
+  const folder = aFolder({ compacted: true });
+  folder.corrupt("wal/0000000005.wal", (bytes) => changedAt(bytes, 100, (byte) => byte ^ 1));
+  for (let steps = 1; steps < 40; steps += 1) {
+    let machine = folder.killed();
+    run(openStorage(machine.environment()), () => {});
+    for (let step = 0; step < steps; step += 1) machine.stepOnce();
+    machine = machine.killed();
+    machine.open();
+    expect(machine.files.list("wal/damaged"), `after ${steps} steps`).toEqual(
+      expect.arrayContaining([...folder.files.list("wal")]),
+    );
+  }
+});
+
 test("a member keeps its vote and its term after a crash in the middle of the repair", () => {
   const before = aFolder({ compacted: true });
   const hardState = { term: 4, vote: "n1" };

@@ -79,7 +79,9 @@ export function* openLog(
     yield* watermark.write(present);
     yield* watermark.write(present);
   }
-  if (recovery.recovering === null) yield* removeFiles(disk, damagedFolder, disk.list(damagedFolder));
+  // Only if the last recovery has ended. New damage may be an interrupted repair that has moved some segments already.
+  if (found.watermark.watermark?.damage === null)
+    yield* removeFiles(disk, damagedFolder, disk.list(damagedFolder));
   return recovery.log === "rewrite"
     ? yield* rewrittenLog(environment, scan, watermark, recovery)
     : yield* keptLog(environment, scan, watermark, recovery);
@@ -174,10 +176,8 @@ function slices(entries: readonly Entry[]): readonly (readonly Entry[])[] {
   return parts;
 }
 
-/** To `wal/damaged`, where only the newest damage is kept. */
 function* setAside(disk: Disk, segments: readonly number[]): DiskSteps {
   yield* wait((done) => disk.makeFolder(damagedFolder, done));
-  yield* removeFiles(disk, damagedFolder, disk.list(damagedFolder));
   for (const path of segments.map(segmentPath))
     yield* wait((done) => disk.rename(path, path.replace("wal/", `${damagedFolder}/`), done));
   yield* wait((done) => disk.syncFolder(damagedFolder, done));
