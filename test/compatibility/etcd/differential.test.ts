@@ -79,7 +79,7 @@ async function answersTo(client: EtcdClient, asked: readonly Asked[]): Promise<r
   const events = new Map<number, unknown[]>([0, 1, 2].map((id) => [id, []]));
   for (let next = await watches.next(); next.watchId >= 0; next = await watches.next())
     events.get(next.watchId)?.push(...(shift(next.events, -first) as unknown[]));
-  watches.end();
+  watches.cancel();
   return [...answers, ...events.values()];
 }
 

@@ -65,6 +65,11 @@ export class EtcdStream<Request, Response> {
     this.#stream.end();
   }
 
+  /** Frees the call. After `end()` a watch goes on, and its unread events count against the connection's memory. */
+  cancel(): void {
+    this.#stream.destroy();
+  }
+
   /** The next response. Rejects with an EtcdError if the call has ended with one. */
   async next(): Promise<Response> {
     const { value } = await this.#responses.next();
