@@ -212,6 +212,22 @@ test("a member that is killed in the middle of the repair keeps all its damaged 
   }
 });
 
+test("a member that loses its log during a recovery overwrites none of its damaged segments", () => {
+  let machine = aFolder({ compacted: false });
+  const restartWith = (damage: (segments: readonly string[]) => void): void => {
+    damage(machine.files.paths().filter((path) => /^wal\/\d+\.wal$/.test(path)));
+    machine.open();
+    machine = machine.killed();
+  };
+  const flipBit = ([first]: readonly string[]): void =>
+    machine.corrupt(first!, (bytes) => changedAt(bytes, 20, (byte) => byte ^ 1));
+  restartWith(flipBit);
+  const kept = machine.files.list("wal/damaged").length;
+  restartWith((segments) => segments.forEach((path) => machine.files.remove(path)));
+  restartWith(flipBit);
+  expect(machine.files.list("wal/damaged")).toHaveLength(kept + 1);
+});
+
 test("a member keeps its vote and its term after a crash in the middle of the repair", () => {
   const before = aFolder({ compacted: true });
   const hardState = { term: 4, vote: "n1" };

@@ -17,7 +17,7 @@ import { emptyBase } from "../log-base.ts";
 import { isLater, type Recovery } from "../recovery.ts";
 import { type DiskSteps, wait } from "../steps.ts";
 import { WatermarkFile, watermarkPath, type WatermarkReading } from "../watermark.ts";
-import { chainStart, segmentPath } from "./format.ts";
+import { chainStart, segmentNumber, segmentPath } from "./format.ts";
 import { shapeAt } from "./log-shape.ts";
 import type { WalScan } from "./scan.ts";
 import { type WalLimits, type WalStart, WriteAheadLog } from "./write-ahead-log.ts";
@@ -144,6 +144,7 @@ function* rewrittenLog(
   watermark: WatermarkFile,
   { recovering, base, hardState, entries }: Recovery,
 ): DiskSteps<WriteAheadLog> {
+  const damaged = environment.disk.list(damagedFolder).map((name) => segmentNumber(name) ?? 0);
   const log = new WriteAheadLog({
     ...environment,
     ...nothing,
@@ -152,7 +153,8 @@ function* rewrittenLog(
     shape: shapeAt(base, base.last, hardState),
     // One number is left out, so that the new segment cannot look like a continuation of the old ones.
     group: scan.lastGroup + 1,
-    nextSegment: (scan.files.at(-1) ?? 0) + 1,
+    // After the damaged ones too, which the next repair would otherwise overwrite if the whole log is lost.
+    nextSegment: Math.max(0, ...scan.files, ...damaged) + 1,
   });
   yield* wait((done) => log.persist({ hardState, truncateAfter: null, entries: [] }, done));
   for (const part of slices(entries))
