@@ -104,7 +104,8 @@ async function drainAndKill({ cluster }: Servers, { command, registry, services 
   const [id = ""] = await ids();
   const consumer = start("consumer", "consume");
   const sees = (text: string): Promise<void> => consumer.printed(text, consumer.output.length);
-  await sees("1 answer: one\n");
+  // go-micro opens its watch up to 100 ms after its first read, and overlooks a change in between for a minute.
+  for (let round = 0; round < 3; round++) await sees("1 answer: one\n");
   provide("two");
   await sees("2 answer: one two\n");
 
