@@ -3,6 +3,7 @@
 import type { Page } from "playwright-core";
 import { expect, test, type TestContext } from "vitest";
 import { keyPath } from "../../src/api/key-stores.ts";
+import { writeRoute } from "../../src/console/route.ts";
 import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 
@@ -241,3 +242,21 @@ test.for([
     expect(await stored()).toBe("mine again");
   },
 );
+
+test("a dialog that was just closed does not take the user away from the next view", async (context) => {
+  const member = getCluster().member("n1");
+  await getCluster().request(member, "PUT", keyPath("consul", "next/view"), { value: "arrived" });
+  const page = await openConsole(context, "#/keys/consul");
+  await page.getByRole("button", { name: "New key" }).click();
+  await expectShown(page.getByText("New Consul key"));
+  const address = writeRoute({ page: "keys", item: ["consul", "next/view"] });
+  // In one turn, so that the browser reports the close after the address has changed.
+  await page.evaluate(`new Promise((reported) => {
+    const dialog = document.querySelector("dialog[open]");
+    dialog.addEventListener("close", () => reported());
+    dialog.querySelector(".buttons button").click();
+    location.hash = ${JSON.stringify(address)};
+  })`);
+  expect(await page.evaluate("location.hash")).toBe(address);
+  await expectShown(page.getByText("arrived"));
+});

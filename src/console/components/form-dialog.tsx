@@ -67,7 +67,10 @@ export function FormDialog(props: {
   useUnsaved(isUnsaved);
   const leave = (event: Event): void => {
     event.preventDefault();
-    if (mayDiscard()) dialog.current?.close();
+    if (!mayDiscard()) return;
+    dialog.current?.close();
+    // The browser's own event comes a frame later, when `onClose` could change the address of another view.
+    onClose();
   };
   const submit = (event: Event): void => {
     event.preventDefault();
@@ -77,7 +80,7 @@ export function FormDialog(props: {
     <dialog
       ref={dialog}
       class={isWide ? "editor" : ""}
-      onClose={onClose}
+      onClose={() => dialog.current !== null && onClose()}
       // A file input also sends this event.
       onCancel={(event) => event.target === dialog.current && leave(event)}
       // Browsers do not let a page cancel a second Escape, so the key itself is handled.
