@@ -8,6 +8,7 @@ import { request as httpRequest, type IncomingMessage, type RequestOptions } fro
 import { request as httpsRequest } from "node:https";
 import { isIP, type Socket } from "node:net";
 import { unescape } from "node:querystring";
+import { Duplex } from "node:stream";
 import { canonicalIp } from "../../base/net/ip-address.ts";
 import { isNetwork, Networks } from "../../base/net/networks.ts";
 
@@ -47,7 +48,7 @@ export async function tunnel(
   proxy: URL,
   url: URL,
   { lookup, signal }: Pick<RequestOptions, "lookup" | "signal">,
-): Promise<Socket> {
+): Promise<Duplex> {
   const path = `${url.hostname}:${portOf(url)}`;
   const user = Buffer.from(`${unescape(proxy.username)}:${unescape(proxy.password)}`).toString("base64");
   const headers = { host: path, ...(proxy.username !== "" && { "proxy-authorization": `Basic ${user}` }) };
@@ -58,7 +59,8 @@ export async function tunnel(
         httpsRequest(proxy.origin, { ...options, servername: serverNameOf(proxy) })
       : httpRequest(proxy.origin, options);
   const [{ statusCode = 0 }, socket] = (await once(request.end(), "connect")) as [IncomingMessage, Socket];
-  if (statusCode >= 200 && statusCode < 300) return socket;
+  // Node 24.24 fails a new request if its socket has unread bytes, such as an early ServerHello. A wrapper avoids that.
+  if (statusCode >= 200 && statusCode < 300) return Duplex.from({ readable: socket, writable: socket });
   socket.destroy();
   throw new Error(`the proxy refuses with status ${statusCode}`);
 }

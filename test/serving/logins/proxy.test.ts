@@ -1,7 +1,8 @@
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { connect, type AddressInfo } from "node:net";
-import { pipeline } from "node:stream";
+import { pipeline, type Duplex } from "node:stream";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { proxyFor } from "../../../src/serving/logins/proxy.ts";
 import { certificatesFor } from "../../support/machine/certificates.ts";
@@ -45,14 +46,18 @@ test("a request without TLS never goes through a proxy", () => {
 });
 
 /** It wants the password `p@ss`, and leads every tunnel to the issuer. Resolves with the targets that it was asked for. */
-async function useProxy(issuer: TestIssuer, password: string): Promise<readonly string[]> {
+async function useProxy(
+  issuer: TestIssuer,
+  password: string,
+  relay = (member: Duplex, target: Duplex): void => void pipeline(member, target, member, () => {}),
+): Promise<readonly string[]> {
   const targets: string[] = [];
   const server = createServer().on("connect", ({ url, headers }, client) => {
     targets.push(url!);
     if (headers["proxy-authorization"] !== `Basic ${btoa("ada:p@ss")}`)
       return void client.end("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n");
     client.write("HTTP/1.1 200 OK\r\n\r\n");
-    pipeline(client, connect(Number(new URL(issuer.url).port), "127.0.0.1"), client, () => {});
+    relay(client, connect(Number(new URL(issuer.url).port), "127.0.0.1"));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
@@ -74,6 +79,37 @@ test("a member reaches its issuer through a proxy, and still checks the issuer's
   configure(issuer.entry({ caFile, keysUrl: "https://other.invalid/jwks", signIn: undefined }));
   expect((await exchange(await issuer.jwt())).json.detail).toContain("is not in the cert's altnames");
   expect(targets).toContain("other.invalid:443");
+});
+
+/**
+ * Sends the first byte of the issuer's ServerHello, which is always the same, ahead of the rest. It has to arrive after the
+ * member has made its request, and before Node gives that request its socket. Only the diagnostics channel runs in between.
+ */
+function relayAtOnce(member: Duplex, issuer: Duplex): void {
+  const tlsHandshake = 22;
+  const sendFirstByte = (): void => {
+    unsubscribe("http.client.request.created", sendFirstByte);
+    member.write(Buffer.of(tlsHandshake));
+  };
+  subscribe("http.client.request.created", sendFirstByte);
+  async function* withoutFirstByte(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    let skipped = 1;
+    for await (const chunk of chunks) {
+      yield chunk.subarray(skipped);
+      skipped = 0;
+    }
+  }
+  pipeline(member, issuer, withoutFirstByte, member, () => {});
+}
+
+test("a member reaches an issuer whose ServerHello comes through the proxy at once", async () => {
+  const certificates = certificatesFor("issuer");
+  const issuer = await TestIssuer.start({ tls: certificates.of("issuer") });
+  await useProxy(issuer, "p%40ss", relayAtOnce);
+  const { exchange, configure } = await withIssuer(issuer);
+  configure(issuer.entry({ caFile: certificates.file("ca.crt") }));
+  const { status, json } = await exchange(await issuer.jwt());
+  expect([status, json.detail]).toEqual([201, undefined]);
 });
 
 test("the refusal of a proxy names the proxy, and not its password", async () => {
