@@ -237,7 +237,7 @@ function oldestNode(): Promise<string> {
   return nodeFromNpm(`${neededNode()}.0`, join(folder, "oldest-node"));
 }
 
-test("on the oldest supported Node a cluster and an agent run with TLS, and a member judges a resumed session like a new one", async () => {
+test("on the oldest supported Node a cluster and an agent run with TLS, and a member judges a client that offers its earlier session like a new one", async () => {
   const { folder: certificates, file, of } = certificatesFor();
   const [node, main] = [await oldestNode(), join(installed, "dist/cli/main.js")];
   const base = await freePortRun([1, 2, 11, 12, 21, 22, 23]);
@@ -283,9 +283,9 @@ test("on the oldest supported Node a cluster and an agent run with TLS, and a me
     ...access,
   ]);
 
-  expect(await twice(`${at(1)}/v1/services`)).toEqual(["200", "200 resumed"]);
-  expect(await twice(`${at(1)}/v1/tokens`)).toEqual(["403", "403 resumed"]);
-  expect(await twice(`${at(1)}/v1/tokens`, "client")).toEqual(["200", "200 resumed"]);
+  expect(await twice(`${at(1)}/v1/services`)).toEqual(["200", "200"]);
+  expect(await twice(`${at(1)}/v1/tokens`)).toEqual(["403", "403"]);
+  expect(await twice(`${at(1)}/v1/tokens`, "client")).toEqual(["200", "200"]);
   expect(await twice(at(11), "n2")).toEqual(["404", "404 resumed"]);
   expect(await twice(at(11), "client")).toEqual(["closed", "closed"]);
   expect(await twice(at(11))).toEqual(["closed", "closed"]);

@@ -1,9 +1,11 @@
 /** TLS modes and trusted proxies, at each kind of port. */
 
 import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { Agent, get } from "node:https";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
-import { connect as connectTls, type ConnectionOptions } from "node:tls";
+import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { encode } from "dns-packet";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { options } from "../../../src/base/config/options.ts";
@@ -14,7 +16,7 @@ import { etcdServer } from "../../../src/protocols/etcd/server.ts";
 import { zooKeeperServer } from "../../../src/protocols/zookeeper/server.ts";
 import { replaceRecord } from "../../../src/protocols/common/records.ts";
 import { serve, type ServeOptions } from "../../protocols/native/harness.ts";
-import { certificatesFor } from "../../support/machine/certificates.ts";
+import { certificatesFor, fromIntermediateCa } from "../../support/machine/certificates.ts";
 import { EtcdClient } from "../../support/clients/etcd-client.ts";
 import { restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
@@ -122,6 +124,39 @@ test("every port shows a new certificate from the next connection on", async () 
   for (const ask of Object.values(clients)) await ask({ tls: { ca: after.ca } });
   await expect(clients.http({ tls: { ca: before.ca } })).rejects.toThrow(/certificate/);
 });
+
+test.for(["TLSv1.2", "TLSv1.3"] as const)(
+  "with %s, a client that offers its earlier session shows all its CAs again. Only a port without a CA resumes sessions",
+  async (maxVersion) => {
+    const certificates = certificatesFor("n1");
+    const tls = certificates.of("n1");
+    const { server, core, port } = await serve({ tls });
+    const serveRequest = core.serve.bind(core);
+    let chain: readonly unknown[] = [];
+    // Read at once, because a closed connection no longer has its certificates.
+    vi.spyOn(core, "serve").mockImplementation((incoming, ...rest) => {
+      chain = incoming.credentials()?.chain ?? [];
+      return serveRequest(incoming, ...rest);
+    });
+    const client = { ...fromIntermediateCa(certificates), ca: tls.ca, maxVersion };
+    const secondVisit = async () => {
+      const agent = new Agent(client);
+      const visit = async () => {
+        const [response] = (await once(get(`https://127.0.0.1:${port}/livez`, { agent }), "response")) as [
+          IncomingMessage,
+        ];
+        const isResumed = (response.socket as TLSSocket).isSessionReused();
+        await text(response);
+        return { isResumed, certificates: chain.length };
+      };
+      await visit();
+      return visit();
+    };
+    expect(await secondVisit()).toEqual({ isResumed: false, certificates: 3 });
+    server.setTls({ ...tls, ca: null });
+    expect((await secondVisit()).isResumed).toBe(true);
+  },
+);
 
 test("the URLs of members have the scheme that the client uses", async () => {
   const tls = certificatesFor("n1").of("n1");

@@ -1,6 +1,7 @@
 /** Certificates for tests, made by openssl in a folder that goes with the test. */
 
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, TestRunner } from "vitest";
@@ -30,4 +31,22 @@ export function certificatesFor(...ids: readonly string[]): TestCertificates {
     file,
     of: (name) => ({ cert: read(`${name}.crt`), key: read(`${name}.key`), ca: read("ca.crt") }),
   };
+}
+
+/** A certificate for `shop` from a new intermediate CA, which the client sends along. */
+export function fromIntermediateCa({ folder, file }: TestCertificates): { cert: string; key: string } {
+  const openssl = (command: string): void =>
+    void execFileSync("openssl", command.split(" "), { cwd: folder, stdio: "pipe" });
+  const certify = (name: string, ca: string, extensions = ""): void => {
+    openssl(`ecparam -name prime256v1 -genkey -noout -out ${name}.key`);
+    openssl(`req -new -key ${name}.key -subj /CN=${name} -out request`);
+    openssl(
+      `x509 -req -in request -CA ${ca}.crt -CAkey ${ca}.key -set_serial 1 -out ${name}.crt${extensions}`,
+    );
+  };
+  writeFileSync(file("extensions"), "basicConstraints = critical, CA:TRUE");
+  certify("team", "ca", " -extfile extensions");
+  certify("shop", "team");
+  const read = (name: string): string => readFileSync(file(name), "utf8");
+  return { cert: read("shop.crt") + read("team.crt"), key: read("shop.key") };
 }

@@ -13,8 +13,7 @@ const chainMax = 8;
 /** `token`: from a place that only this protocol has. It wins over the header `Authorization`, unless it is empty. */
 export function credentialsOf(socket: Socket, authorization?: string, token?: string | null): Credentials {
   const shown = token?.trim() || tokenIn(authorization);
-  // `authorized` means that the certificate comes from the CA in --tls-ca-file. Node 22 also sets it for a resumed
-  // TLS 1.3 session without any certificate (nodejs/node#35317).
+  // `authorized` means that the certificate comes from the CA in --tls-ca-file.
   const isCertified = shown === null && socket instanceof TLSSocket && socket.authorized;
   if (!isCertified) return { token: shown, certificateName: null };
   if (!certified.has(socket)) certified.set(socket, certificateOf(socket));
