@@ -367,8 +367,12 @@ function onlyLooks({ isConsole, isObserver, userAgent }: Requester["request"]): 
 
 /** Both have a token of the same name. */
 export function isSameCredential(left: Identity, right: Identity): boolean {
-  if (left.shown !== undefined || right.shown !== undefined)
-    return left.shown?.chain?.[0]?.fingerprint === right.shown?.chain?.[0]?.fingerprint;
+  if (left.shown !== undefined || right.shown !== undefined) {
+    const [one, other] = [left.shown?.chain ?? [], right.shown?.chain ?? []];
+    return (
+      one.length === other.length && one.every(({ fingerprint }, i) => fingerprint === other[i]!.fingerprint)
+    );
+  }
   const [one, other] = [left.token, right.token];
   if (one === other || one === null || other === null) return one === other;
   return (

@@ -103,6 +103,17 @@ test("a certificate is named if it or its CA expires soon or is being replaced, 
   expect(named()).toEqual(["shop certificate_expires ca,own", "shop previous_ca previous"]);
 });
 
+test("a client that keeps its certificate is no longer named once the new CA has signed its intermediate CA", () => {
+  const { cores, show, named } = start();
+  cores[0]!.endingCredentials.previousCas = ["old CA"];
+  const chainTo = (ca: string) => ["own", `team from ${ca}`, ca].map((name) => certificate(name, 300));
+  for (const address of ["moves", "stays"]) show(chainTo("old CA"), { address });
+  vi.advanceTimersByTime(minuteMs);
+  show(chainTo("new CA"), { address: "moves" });
+  show(chainTo("old CA"), { address: "stays" });
+  expect(named()).toEqual(["shop previous_ca stays"]);
+});
+
 test("a client with ever new certificates keeps a bounded record, and that of its open connection", () => {
   const { cores, show, named } = start();
   show([certificate("connected", 3)]).subscribe();
