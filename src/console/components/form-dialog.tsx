@@ -80,6 +80,7 @@ export function FormDialog(props: {
     <dialog
       ref={dialog}
       class={isWide ? "editor" : ""}
+      // The close event can arrive after the dialog is gone. It must not close the next view then.
       onClose={() => dialog.current !== null && onClose()}
       // A file input also sends this event.
       onCancel={(event) => event.target === dialog.current && leave(event)}
