@@ -92,6 +92,8 @@ test.each(names)(
         link: (record as { readonly metadata: object }).metadata,
       };
     };
+    // A link adds the hosts of the other registry to its record a moment after it begins to copy.
+    await expect.poll(() => readAll(n1)).not.toMatchObject({ link: { hosts: "" } });
     const stored = await readAll(n1);
     expect(stored).toMatchObject({
       audit: { entries: { length: 3 } },
