@@ -19,6 +19,7 @@ func main() {
 	logx.Disable()
 	os.Setenv("ETCD_CLIENT_DEBUG", "error")
 	wrapRoundRobin()
+	watchLeases()
 	stops := map[string]context.CancelFunc{}
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		words := strings.Fields(input.Text())
