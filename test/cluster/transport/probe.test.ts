@@ -1,13 +1,11 @@
 /** Probes find the faults that open connections hide, and name their cause. */
 
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer, type AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { ProbeFailure } from "../../../src/cluster/replica/ports.ts";
 import { StreamOrigins } from "../../../src/cluster/transport/stream-origins.ts";
-import { certificatesFor } from "../../support/machine/certificates.ts";
+import { certificatesFor, certify } from "../../support/machine/certificates.ts";
 import { waitFor } from "../../support/time/wait-for.ts";
 import { areConnected, introduce, startPeer, type PeerSettings, type TestPeer } from "./peers.ts";
 
@@ -37,23 +35,10 @@ test("another secret fails a probe in both directions, and a rotation does not",
 });
 
 test("a renewed certificate that is only for servers fails a probe, although a TLS session could be resumed", async () => {
-  const { of, file } = certificatesFor("n1", "n2");
-  const [n1, n2] = await connected({ tls: of("n1") }, { tls: of("n2") });
-  writeFileSync(file("usage"), "extendedKeyUsage = serverAuth\nsubjectAltName = IP:127.0.0.1\n");
-  const input = execFileSync("openssl", ["req", "-new", "-key", file("n1.key"), "-subj", "/CN=n1"]);
-  const signing = [
-    "-sha256",
-    "-CA",
-    file("ca.crt"),
-    "-CAkey",
-    file("ca.key"),
-    "-set_serial",
-    "7",
-    "-extfile",
-    file("usage"),
-  ];
-  execFileSync("openssl", ["x509", "-req", ...signing, "-out", file("new.crt")], { input, stdio: "pipe" });
-  n1.network.setTls({ ...of("n1"), cert: readFileSync(file("new.crt"), "utf8") });
+  const certificates = certificatesFor("n1", "n2");
+  const [n1, n2] = await connected({ tls: certificates.of("n1") }, { tls: certificates.of("n2") });
+  const forServers = "extendedKeyUsage = serverAuth\nsubjectAltName = IP:127.0.0.1\n";
+  n1.network.setTls(certify(certificates, "n1", "ca", forServers));
   expect(await probe(n1, n2)).toEqual({
     cause: "certificate",
     detail: expect.stringContaining("lacks clientAuth"),

@@ -33,20 +33,26 @@ export function certificatesFor(...ids: readonly string[]): TestCertificates {
   };
 }
 
+/** Makes a new key for `name`, and its certificate from `ca`. `extensions` are lines of openssl's configuration. */
+export function certify(
+  { folder, file, of }: TestCertificates,
+  name: string,
+  ca: string,
+  extensions: string,
+): TlsCredentials {
+  writeFileSync(file("extensions"), extensions);
+  const commands = [
+    `ecparam -name prime256v1 -genkey -noout -out ${name}.key`,
+    `req -new -key ${name}.key -subj /CN=${name} -out request`,
+    `x509 -req -sha256 -in request -CA ${ca}.crt -CAkey ${ca}.key -set_serial 1 -extfile extensions -out ${name}.crt`,
+  ];
+  for (const command of commands) execFileSync("openssl", command.split(" "), { cwd: folder, stdio: "pipe" });
+  return of(name);
+}
+
 /** A certificate for `shop` from a new intermediate CA, which the client sends along. */
-export function fromIntermediateCa({ folder, file }: TestCertificates): { cert: string; key: string } {
-  const openssl = (command: string): void =>
-    void execFileSync("openssl", command.split(" "), { cwd: folder, stdio: "pipe" });
-  const certify = (name: string, ca: string, extensions = ""): void => {
-    openssl(`ecparam -name prime256v1 -genkey -noout -out ${name}.key`);
-    openssl(`req -new -key ${name}.key -subj /CN=${name} -out request`);
-    openssl(
-      `x509 -req -in request -CA ${ca}.crt -CAkey ${ca}.key -set_serial 1 -out ${name}.crt${extensions}`,
-    );
-  };
-  writeFileSync(file("extensions"), "basicConstraints = critical, CA:TRUE");
-  certify("team", "ca", " -extfile extensions");
-  certify("shop", "team");
-  const read = (name: string): string => readFileSync(file(name), "utf8");
-  return { cert: read("shop.crt") + read("team.crt"), key: read("shop.key") };
+export function fromIntermediateCa(certificates: TestCertificates): { cert: string; key: string } {
+  const team = certify(certificates, "team", "ca", "basicConstraints = critical, CA:TRUE");
+  const { cert, key } = certify(certificates, "shop", "team", "extendedKeyUsage = clientAuth");
+  return { cert: cert + team.cert, key };
 }
