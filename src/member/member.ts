@@ -20,6 +20,7 @@ import { ownVersion } from "../base/config/package.ts";
 import { runHealthChecks } from "./probes/health-checks.ts";
 import { openApiDocument } from "../protocols/native/docs/openapi.ts";
 import { ownWorkInTurns } from "../serving/overload/long-work.ts";
+import { fingerprintOf } from "../serving/access/certificate-fingerprint.ts";
 import { storeEndpoints, nativeRoutes } from "../protocols/native/endpoints.ts";
 import type { Route } from "../serving/listeners/http/endpoint.ts";
 import { MemberCore } from "../serving/core.ts";
@@ -249,7 +250,7 @@ export class Member {
     );
     this.#core.every("counts of requests", 1_000, ({ core }) => core.requests.age());
     const notePreviousCas = ({ tls }: Credentials): void => {
-      this.#core.endingCredentials.previousCas = previousCasIn(tls?.ca).map((ca) => ca.fingerprint256);
+      this.#core.endingCredentials.previousCas = previousCasIn(tls?.ca).map(fingerprintOf);
     };
     notePreviousCas(access);
     const holdLog = new HoldLog(logger);

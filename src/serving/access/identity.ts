@@ -16,7 +16,7 @@ export interface Credentials {
 }
 
 export interface Certificate {
-  /** SHA-256, as Node prints it. */
+  /** From `fingerprintOf`. */
   readonly fingerprint: string;
   /** Milliseconds since 1970. */
   readonly validFromMs: number;

@@ -50,6 +50,12 @@ export function certify(
   return of(name);
 }
 
+/** Another certificate of the root CA, with the same name and key. */
+export function renewedCa({ file }: TestCertificates): string {
+  const renewal = ["-in", file("ca.crt"), "-signkey", file("ca.key"), "-set_serial", "2", "-days", "900"];
+  return execFileSync("openssl", ["x509", "-sha256", ...renewal], { encoding: "utf8", stdio: "pipe" });
+}
+
 /** A certificate for `shop` from a new intermediate CA, which the client sends along. */
 export function fromIntermediateCa(certificates: TestCertificates): { cert: string; key: string } {
   const team = certify(certificates, "team", "ca", "basicConstraints = critical, CA:TRUE");

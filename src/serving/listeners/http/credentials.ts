@@ -1,7 +1,9 @@
 /** Reads what a client has shown on a connection: a token, or a certificate. */
 
+import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { TLSSocket, type DetailedPeerCertificate } from "node:tls";
+import { fingerprintOf } from "../../access/certificate-fingerprint.ts";
 import { tokenIn } from "../../../base/net/authorization.ts";
 import type { Certificate, Credentials } from "../../access/identity.ts";
 
@@ -26,11 +28,13 @@ function certificateOf(socket: TLSSocket): Credentials {
   if (typeof name !== "string") return { token: null, certificateName: null };
   const chain: Certificate[] = [];
   let next = own as DetailedPeerCertificate | undefined;
-  // A root is its own issuer.
-  while (next !== undefined && chain.length < chainMax && next.fingerprint256 !== chain.at(-1)?.fingerprint) {
+  while (next !== undefined && chain.length < chainMax) {
+    const isRoot: boolean = next.issuerCertificate === next;
+    // Parsing is slow, and only a root's fingerprint differs from Node's.
+    const fingerprint = isRoot ? fingerprintOf(new X509Certificate(next.raw)) : next.fingerprint256;
     const [validFromMs, expiresAtMs] = [Date.parse(next.valid_from), Date.parse(next.valid_to)];
-    chain.push({ fingerprint: next.fingerprint256, validFromMs, expiresAtMs });
-    next = next.issuerCertificate;
+    chain.push({ fingerprint, validFromMs, expiresAtMs });
+    next = isRoot ? undefined : next.issuerCertificate;
   }
   return { token: null, certificateName: name, chain };
 }
