@@ -12,8 +12,9 @@ import { pipeline } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, type TestContext } from "vitest";
 import { accessRights, type GrantsJson } from "../../src/base/lib/access-token.ts";
+import { grpcPortOffset } from "../../src/protocols/nacos/grpc/server.ts";
 import { steadyLeader, TestCluster, type ClusterSettings } from "../support/clusters/cluster.ts";
-import { freePorts } from "../support/machine/free-ports.ts";
+import { freePortRun } from "../support/machine/free-ports.ts";
 import { needs } from "../support/needs.ts";
 import { ShellProcess } from "../support/machine/shell-process.ts";
 
@@ -126,7 +127,8 @@ export async function startServers(
   { size = 3, flags = {}, tokens = tokensFor(), withoutTokens }: ServerSettings = {},
 ): Promise<Servers> {
   const cluster = await TestCluster.prepare({ size, flags: { ...steadyLeader, ...flags } });
-  const ports = await freePorts(cluster.members.length);
+  const distances = listen === "nacos-listen" ? [0, grpcPortOffset] : [0];
+  const ports = await Promise.all(cluster.members.map(() => freePortRun(distances)));
   const own = ports.map((port) => `127.0.0.1:${port}`);
   const withTokens = withoutTokens === undefined ? tokenFlags(cluster, tokens) : {};
   for (const [i, member] of cluster.members.entries())

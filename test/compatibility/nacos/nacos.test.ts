@@ -109,7 +109,8 @@ test("clients of Nacos, Consul and DNS list the same instances", async (context)
   const [nacos, consul, dns] = ["nacos/go", "consul/go", "dns/node"].map((folder) => build(context, folder));
   const cluster = await TestCluster.prepare();
   const tokens = tokenFlags(cluster);
-  const [forNacos, forConsul, forDns] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const ports = [await freePortRun([0, grpcPortOffset]), ...(await freePorts(2))];
+  const [forNacos, forConsul, forDns] = ports.map((port) => `127.0.0.1:${port}`);
   const [n1, n2, n3] = cluster.members;
   n1!.start({ ...tokens, "nacos-listen": forNacos! });
   n2!.start({ ...tokens, "consul-listen": forConsul! });
