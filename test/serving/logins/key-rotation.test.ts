@@ -89,13 +89,15 @@ test("many JWTs with an unknown key cause one fetch a second, and keep out no JW
   const [known, unknown] = [newKey("1"), newKey("2")];
   const { issuer, logInWith } = await start("keysUrl", known, fewSlots);
   await logInWith(known);
-  const [asked, startMs] = [issuer.asked.length, performance.now()];
+  // The request for the discovery document may still be under way.
+  const fetches = () => issuer.asked.filter((path) => path === "/keys").length;
+  const [before, startMs] = [fetches(), performance.now()];
   const refused = Array.from({ length: 60 }, () => logInWith(unknown));
   await Promise.race(refused);
   expect((await logInWith(known)).status).toBe(201);
   for (const { json } of await Promise.all(refused))
     expect(json.detail).toMatch(/has no key for it|wait for new keys/);
-  expect(issuer.asked.length - asked).toBeLessThanOrEqual(1 + (performance.now() - startMs) / 1_000);
+  expect(fetches() - before).toBeLessThanOrEqual(1 + (performance.now() - startMs) / 1_000);
 });
 
 test("150 logins that arrive together all wait for a new key, and succeed", async () => {
