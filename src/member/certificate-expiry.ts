@@ -9,6 +9,7 @@ import {
   type CertificateFacts,
 } from "../api/diagnosis/member.ts";
 import type { Logger } from "../base/observability/logger.ts";
+import { isSignedBy } from "../serving/access/certificate-fingerprint.ts";
 import type { Metrics } from "../serving/metrics/metrics.ts";
 import type { Credentials } from "./credentials.ts";
 import { certificatesIn, previousCasIn } from "./pem.ts";
@@ -42,7 +43,7 @@ export class CertificateExpiry {
     for (const { file, expiresAtMs } of this.#files) this.#metrics.certificateExpires(file, expiresAtMs);
     const previous = [...previousCasIn(tls?.ca), ...previousCasIn(peerTls?.ca)];
     const lagging = (file: string | null, pem: string | undefined): readonly string[] =>
-      certificatesIn(pem).some((one) => previous.some((ca) => one.verify(ca.publicKey))) ? [file!] : [];
+      certificatesIn(pem).some((one) => previous.some((ca) => isSignedBy(one, ca))) ? [file!] : [];
     this.#ofPreviousCa = [
       ...new Set([...lagging(tlsCertFile, tls?.cert), ...lagging(peerTlsCertFile, peerTls?.cert)]),
     ];

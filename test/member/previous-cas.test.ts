@@ -1,10 +1,11 @@
 /** Which CAs are being replaced, and how a member finds them among the certificates that a client sends. */
 
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { fingerprintOf } from "../../src/serving/access/certificate-fingerprint.ts";
+import { fingerprintOf, isSignedBy } from "../../src/serving/access/certificate-fingerprint.ts";
 import { previousCasIn } from "../../src/member/pem.ts";
 import { credentialsOf } from "../../src/serving/listeners/http/credentials.ts";
 import { certificatesFor, fromIntermediateCa, renewedCa } from "../support/machine/certificates.ts";
@@ -43,4 +44,16 @@ test("a client of the previous CA is found, whichever copy of that CA it sends, 
 test("a CA that was renewed with the same key is not being replaced", () => {
   const certificates = certificatesFor();
   expect(previousCasIn(`${renewedCa(certificates)}# previous\n${certificates.of("client").ca}`)).toEqual([]);
+});
+
+test("a CA with an unknown kind of key may stand above or below the line, and has signed nothing", () => {
+  const { ca, cert } = certificatesFor().of("client");
+  const bytes = Buffer.from(new X509Certificate(ca).raw);
+  const ellipticCurveKey = Buffer.from("2a8648ce3d0201", "hex");
+  bytes[bytes.indexOf(ellipticCurveKey) + ellipticCurveKey.length - 1] = 99;
+  const unknown = new X509Certificate(bytes).toString();
+  const signers = (pem: string) =>
+    previousCasIn(pem).map((one) => isSignedBy(new X509Certificate(cert), one));
+  expect(signers(`${unknown}# previous\n${ca}`)).toEqual([true]);
+  expect(signers(`${ca}# previous\n${unknown}`)).toEqual([false]);
 });

@@ -5,8 +5,12 @@ import { hash, type X509Certificate } from "node:crypto";
  * the same key, and a client may send another copy of it than the member has.
  */
 export function fingerprintOf(certificate: X509Certificate): string {
-  const { subject, issuer, publicKey } = certificate;
-  const isRoot = subject === issuer && certificate.verify(publicKey);
-  if (!isRoot) return certificate.fingerprint256;
-  return hash("sha256", subject + publicKey.export({ type: "spki", format: "pem" }).toString());
+  if (!isSignedBy(certificate, certificate)) return certificate.fingerprint256;
+  const key = certificate.publicKey.export({ type: "spki", format: "pem" }).toString();
+  return hash("sha256", certificate.subject + key);
+}
+
+export function isSignedBy(certificate: X509Certificate, ca: X509Certificate): boolean {
+  // For an unknown kind of key, `checkIssued` is false, and `publicKey` would throw.
+  return certificate.checkIssued(ca) && certificate.verify(ca.publicKey);
 }
