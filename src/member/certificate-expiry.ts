@@ -9,10 +9,9 @@ import {
   type CertificateFacts,
 } from "../api/diagnosis/member.ts";
 import type { Logger } from "../base/observability/logger.ts";
-import { isSignedBy } from "../serving/access/certificate-fingerprint.ts";
 import type { Metrics } from "../serving/metrics/metrics.ts";
 import type { Credentials } from "./credentials.ts";
-import { certificatesIn, previousCasIn } from "./pem.ts";
+import { certificatesIn, isSignedBy, previousCasIn } from "./pem.ts";
 
 export class CertificateExpiry {
   readonly #config: Config & { readonly id: string };

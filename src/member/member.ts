@@ -20,7 +20,6 @@ import { ownVersion } from "../base/config/package.ts";
 import { runHealthChecks } from "./probes/health-checks.ts";
 import { openApiDocument } from "../protocols/native/docs/openapi.ts";
 import { ownWorkInTurns } from "../serving/overload/long-work.ts";
-import { fingerprintOf } from "../serving/access/certificate-fingerprint.ts";
 import { storeEndpoints, nativeRoutes } from "../protocols/native/endpoints.ts";
 import type { Route } from "../serving/listeners/http/endpoint.ts";
 import { MemberCore } from "../serving/core.ts";
@@ -46,7 +45,7 @@ import { keptInWords, markWrongState } from "../cluster/storage/wrong-state.ts";
 import { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 import type { PeerSecrets } from "../base/lib/peer-secrets.ts";
 import { PeerSecret } from "./peer-secret.ts";
-import { previousCasIn } from "./pem.ts";
+import { trustedCasIn } from "./pem.ts";
 import { CertificateExpiry } from "./certificate-expiry.ts";
 import { CredentialFiles, readCredentials, type Credentials } from "./credentials.ts";
 import { connectionsWithin, filesNeeded, openFilesMax } from "./open-files.ts";
@@ -249,10 +248,10 @@ export class Member {
       own.core.shared(LoginRenewals).renew(own),
     );
     this.#core.every("counts of requests", 1_000, ({ core }) => core.requests.age());
-    const notePreviousCas = ({ tls }: Credentials): void => {
-      this.#core.endingCredentials.previousCas = previousCasIn(tls?.ca).map(fingerprintOf);
+    const noteCas = ({ tls }: Credentials): void => {
+      this.#core.endingCredentials.cas = trustedCasIn(tls?.ca);
     };
-    notePreviousCas(access);
+    noteCas(access);
     const holdLog = new HoldLog(logger);
     this.#core.every("log of holds", holdLogEveryMs, ({ core, member }) => {
       // A member that replays its log would report the past as news.
@@ -261,7 +260,7 @@ export class Member {
     this.#credentialFiles = new CredentialFiles(config, logger, (changed) => {
       const { tokens, issuers, tls, peerTls } = changed;
       certificates.update(changed);
-      notePreviousCas(changed);
+      noteCas(changed);
       this.#core.setTokens(tokens);
       this.#core.setup = setupOf(config, changed);
       this.#core.shared(LoginExchange).setIssuers(issuers);

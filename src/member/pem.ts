@@ -1,7 +1,7 @@
 /** Reads the certificates in a PEM file. */
 
 import { X509Certificate } from "node:crypto";
-import { fingerprintOf } from "../serving/access/certificate-fingerprint.ts";
+import { nameAndKeyOf, type TrustedCa } from "../serving/access/trusted-cas.ts";
 
 /** Leaves out a block that TLS skips too. */
 export function certificatesIn(pem: string | null | undefined): readonly X509Certificate[] {
@@ -17,11 +17,23 @@ export function certificatesIn(pem: string | null | undefined): readonly X509Cer
 
 /**
  * The CAs that are being replaced: those below a line `# previous`. A second CA alone does not say so, because a file may
- * have several for good. A CA that stands above the line too, renewed with the same key, stays.
+ * have several for good.
  */
 export function previousCasIn(pem: string | null | undefined): readonly X509Certificate[] {
   const at = pem?.search(/^# previous\s*$/m) ?? -1;
-  if (at === -1) return [];
-  const staying = certificatesIn(pem!.slice(0, at)).map(fingerprintOf);
-  return certificatesIn(pem!.slice(at)).filter((ca) => !staying.includes(fingerprintOf(ca)));
+  return at === -1 ? [] : certificatesIn(pem!.slice(at));
+}
+
+export function trustedCasIn(pem: string | null | undefined): readonly TrustedCa[] {
+  const previous = new Set(previousCasIn(pem).map((ca) => ca.fingerprint256));
+  return certificatesIn(pem).map((ca) => ({
+    fingerprint: ca.fingerprint256,
+    nameAndKey: nameAndKeyOf(ca),
+    isPrevious: previous.has(ca.fingerprint256),
+  }));
+}
+
+export function isSignedBy(certificate: X509Certificate, ca: X509Certificate): boolean {
+  // For an unknown kind of key, `checkIssued` is false, and `publicKey` would throw.
+  return certificate.checkIssued(ca) && certificate.verify(ca.publicKey);
 }

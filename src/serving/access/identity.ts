@@ -16,8 +16,10 @@ export interface Credentials {
 }
 
 export interface Certificate {
-  /** From `fingerprintOf`. */
+  /** SHA-256, as Node prints it. */
   readonly fingerprint: string;
+  /** From `nameAndKeyOf`. Only the last certificate of a chain has it. */
+  readonly nameAndKey?: string | undefined;
   /** Milliseconds since 1970. */
   readonly validFromMs: number;
   readonly expiresAtMs: number;

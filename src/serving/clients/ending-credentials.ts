@@ -11,6 +11,7 @@ import type { CredentialReport, CredentialUse, Ending } from "../../cluster/repl
 import type { Clients } from "./clients.ts";
 import type { Certificate, Identity } from "../access/identity.ts";
 import type { Tokens } from "../access/tokens.ts";
+import { needsPreviousCa, type TrustedCa } from "../access/trusted-cas.ts";
 
 /** The most uses that one member reports. Those of ending credentials come first. */
 const usesMax = 10_000;
@@ -30,8 +31,7 @@ type Classification =
 type EndingUse = CredentialUse & { readonly ending: Ending };
 
 export class EndingCredentials {
-  /** The fingerprints of the CAs that `--tls-ca-file` marks as previous. */
-  previousCas: readonly string[] = [];
+  cas: readonly TrustedCa[] = [];
   readonly #clients: Clients;
   readonly #tokens: Tokens;
 
@@ -59,7 +59,7 @@ export class EndingCredentials {
     }
     return {
       uses: [...endingUses, ...replacementUses].slice(0, usesMax),
-      hasOverlap: rotatingTokens.size > 0 || this.previousCas.length > 0,
+      hasOverlap: rotatingTokens.size > 0 || this.cas.some((ca) => ca.isPrevious),
     };
   }
 
@@ -91,8 +91,7 @@ export class EndingCredentials {
 
   /** Null if the client's certificate and all its CAs stay valid. */
   #endOfCertificates(chain: readonly Certificate[]): Ending | null {
-    if (chain.some(({ fingerprint }) => this.previousCas.includes(fingerprint)))
-      return { reason: "previous_ca", endsAtMs: null };
+    if (needsPreviousCa(chain, this.cas)) return { reason: "previous_ca", endsAtMs: null };
     const expiring = chain.filter(({ validFromMs, expiresAtMs }) =>
       isAboutToExpire({ expiresAtMs, lifetimeMs: expiresAtMs - validFromMs }, Date.now()),
     );

@@ -93,7 +93,7 @@ test("a silent connection is named until it shows the new secret", () => {
 test("a certificate is named if it or its CA expires soon or is being replaced, unless its life is short", () => {
   const { cores, show, rotate, named } = start();
   rotate();
-  cores[0]!.endingCredentials.previousCas = ["old CA"];
+  cores[0]!.endingCredentials.cas = [{ fingerprint: "old CA", nameAndKey: "old", isPrevious: true }];
   const ca = certificate("CA", 3_000, 3_650);
   show([certificate("a", 300), ca], { address: "lasting" });
   show([certificate("b", 0.1, 1), ca], { address: "short" });
@@ -105,7 +105,7 @@ test("a certificate is named if it or its CA expires soon or is being replaced, 
 
 test("a client that keeps its certificate is no longer named once the new CA has signed its intermediate CA", () => {
   const { cores, show, named } = start();
-  cores[0]!.endingCredentials.previousCas = ["old CA"];
+  cores[0]!.endingCredentials.cas = [{ fingerprint: "old CA", nameAndKey: "old", isPrevious: true }];
   const chainTo = (ca: string) => ["own", `team from ${ca}`, ca].map((name) => certificate(name, 300));
   for (const address of ["moves", "stays"]) show(chainTo("old CA"), { address });
   vi.advanceTimersByTime(minuteMs);

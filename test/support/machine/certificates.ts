@@ -56,6 +56,14 @@ export function renewedCa({ file }: TestCertificates): string {
   return execFileSync("openssl", ["x509", "-sha256", ...renewal], { encoding: "utf8", stdio: "pipe" });
 }
 
+/** A certificate with the name and key of the root CA, which the root CA of `signer` has signed. */
+export function crossSignedCa({ file }: TestCertificates, signer: TestCertificates): string {
+  writeFileSync(file("extensions"), "basicConstraints = critical, CA:TRUE\nauthorityKeyIdentifier = keyid");
+  const copy = ["-in", file("ca.crt"), "-clrext", "-extfile", file("extensions"), "-set_serial", "3"];
+  const by = ["-CA", signer.file("ca.crt"), "-CAkey", signer.file("ca.key")];
+  return execFileSync("openssl", ["x509", "-sha256", ...copy, ...by], { encoding: "utf8", stdio: "pipe" });
+}
+
 /** A certificate for `shop` from a new intermediate CA, which the client sends along. */
 export function fromIntermediateCa(certificates: TestCertificates): { cert: string; key: string } {
   const team = certify(certificates, "team", "ca", "basicConstraints = critical, CA:TRUE");

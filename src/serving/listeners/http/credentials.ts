@@ -3,9 +3,9 @@
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { TLSSocket, type DetailedPeerCertificate } from "node:tls";
-import { fingerprintOf } from "../../access/certificate-fingerprint.ts";
 import { tokenIn } from "../../../base/net/authorization.ts";
 import type { Certificate, Credentials } from "../../access/identity.ts";
+import { nameAndKeyOf } from "../../access/trusted-cas.ts";
 
 /** Reading a certificate is slow, so it is done once for each connection. */
 const certified = new WeakMap<Socket, Credentials>();
@@ -29,12 +29,12 @@ function certificateOf(socket: TLSSocket): Credentials {
   const chain: Certificate[] = [];
   let next = own as DetailedPeerCertificate | undefined;
   while (next !== undefined && chain.length < chainMax) {
-    const isRoot: boolean = next.issuerCertificate === next;
-    // Parsing is slow, and only a root's fingerprint differs from Node's.
-    const fingerprint = isRoot ? fingerprintOf(new X509Certificate(next.raw)) : next.fingerprint256;
+    // A root is its own issuer.
+    const issuer = next.issuerCertificate === next ? undefined : next.issuerCertificate;
+    const nameAndKey = issuer === undefined ? nameAndKeyOf(new X509Certificate(next.raw)) : undefined;
     const [validFromMs, expiresAtMs] = [Date.parse(next.valid_from), Date.parse(next.valid_to)];
-    chain.push({ fingerprint, validFromMs, expiresAtMs });
-    next = isRoot ? undefined : next.issuerCertificate;
+    chain.push({ fingerprint: next.fingerprint256, nameAndKey, validFromMs, expiresAtMs });
+    next = issuer;
   }
   return { token: null, certificateName: name, chain };
 }
