@@ -34,6 +34,10 @@ export function trustedCasIn(pem: string | null | undefined): readonly TrustedCa
 }
 
 export function isSignedBy(certificate: X509Certificate, ca: X509Certificate): boolean {
-  // For an unknown kind of key, `checkIssued` is false, and `publicKey` would throw.
-  return certificate.checkIssued(ca) && certificate.verify(ca.publicKey);
+  try {
+    return certificate.verify(ca.publicKey);
+  } catch {
+    // Node cannot read this kind of key, so TLS never uses the CA.
+    return false;
+  }
 }

@@ -15,6 +15,7 @@ import {
   crossSignedCa,
   fromIntermediateCa,
   renewedCa,
+  selfSigned,
 } from "../support/machine/certificates.ts";
 
 type KeyPair = { readonly cert: string; readonly key: string };
@@ -70,6 +71,13 @@ test("after a renewal with the same key, a client is named while its certificate
   const after = certify(certificates, "shop", "ca", tied);
   const member = { ...certificates.of("n1"), ca: `${after.ca}# previous\n${before.ca}` };
   expect([await isNamed(member, before), await isNamed(member, after)]).toEqual([true, false]);
+});
+
+test("a certificate that signs itself comes from its copy in a CA file, even if it may sign no others", () => {
+  const certificates = certificatesFor();
+  const pinned = new X509Certificate(selfSigned(certificates, "keyUsage = digitalSignature"));
+  const ca = new X509Certificate(certificates.of("client").ca);
+  expect([isSignedBy(pinned, pinned), isSignedBy(pinned, ca)]).toEqual([true, false]);
 });
 
 test("a CA with an unknown kind of key may stand above or below the line, and has signed nothing", () => {

@@ -11,7 +11,7 @@ export interface TrustedCa {
   readonly isPrevious: boolean;
 }
 
-/** All copies of a CA have the same result: a renewed one, and one that another CA has signed. */
+/** A hash of the CA's name and public key. It is the same for a renewed or cross-signed copy. */
 export function nameAndKeyOf(ca: X509Certificate): string {
   try {
     return hash("sha256", ca.subject + ca.publicKey.export({ type: "spki", format: "pem" }).toString());
@@ -24,7 +24,7 @@ export function nameAndKeyOf(ca: X509Certificate): string {
 export function needsPreviousCa(chain: readonly Certificate[], cas: readonly TrustedCa[]): boolean {
   return chain.some(({ fingerprint, nameAndKey }) => {
     const identical = cas.filter((ca) => ca.fingerprint === fingerprint);
-    // The chain ends with the client's own copy of a CA if it sends one, and the member may have another.
+    // The chain ends with the client's own copy of a CA if it sends one, and the member may have another copy.
     const copies = identical.length > 0 ? identical : cas.filter((ca) => ca.nameAndKey === nameAndKey);
     return copies.some((ca) => ca.isPrevious);
   });

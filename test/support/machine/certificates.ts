@@ -64,6 +64,14 @@ export function crossSignedCa({ file }: TestCertificates, signer: TestCertificat
   return execFileSync("openssl", ["x509", "-sha256", ...copy, ...by], { encoding: "utf8", stdio: "pipe" });
 }
 
+/** The client's certificate, signed with its own key. `extensions` are lines of openssl's configuration. */
+export function selfSigned({ file }: TestCertificates, extensions: string): string {
+  writeFileSync(file("extensions"), extensions);
+  const copy = ["-in", file("client.crt"), "-clrext", "-extfile", file("extensions")];
+  const by = ["-signkey", file("client.key")];
+  return execFileSync("openssl", ["x509", "-sha256", ...copy, ...by], { encoding: "utf8", stdio: "pipe" });
+}
+
 /** A certificate for `shop` from a new intermediate CA, which the client sends along. */
 export function fromIntermediateCa(certificates: TestCertificates): { cert: string; key: string } {
   const team = certify(certificates, "team", "ca", "basicConstraints = critical, CA:TRUE");
