@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test, type TestContext } from "vitest";
 import { accessRights } from "../../src/base/lib/access-token.ts";
-import { rollcall } from "../cli/commands.ts";
+import { rollcall, type Ended } from "../cli/commands.ts";
 import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectShown, openPage, useBrowser } from "./browser.ts";
 
@@ -29,12 +29,18 @@ const getCluster = TestCluster.forFile({
 beforeAll(() => void (getCluster().token = "admin"));
 const url = (): string => getCluster().member("n1").clientUrl;
 
-/** `X` in the line stands for `name`. */
-const run = (line: string, name: string) =>
-  rollcall(...line.replaceAll("X", name).split(" "), "-s", url(), "--token", "admin", "--timeout", "1m");
+/** `X` in the line stands for `name`. The folder of a ZIP is added afterwards, because its path may have an X too. */
+function run(line: string, name: string): Promise<Ended> {
+  const words = line.replaceAll("X", name).split(" ");
+  const args = words.map((word) => (word.endsWith(".zip") ? join(folder, word) : word));
+  return rollcall(...args, "-s", url(), "--token", "admin", "--timeout", "1m");
+}
 
 async function runAll(lines: readonly string[], name: string): Promise<void> {
-  for (const line of lines) expect({ line, ...(await run(line, name)) }).toMatchObject({ status: 0 });
+  for (const line of lines) {
+    const { status, noted } = await run(line, name);
+    expect(status, `${line}\n${noted}`).toBe(0);
+  }
 }
 
 type Steps = (page: Page, name: string) => Promise<unknown>;
@@ -190,7 +196,7 @@ const cases: Readonly<Record<string, Case>> = {
   import: {
     given: [
       "configurations put a one -n X",
-      `configurations export ${folder}/X.zip -n X`,
+      "configurations export X.zip -n X",
       "configurations put a two -n X",
     ],
     at: "configurations/X",
@@ -200,7 +206,7 @@ const cases: Readonly<Record<string, Case>> = {
       (page) => page.getByLabel("If a configuration exists").selectOption("overwrite it"),
     ),
     button: "Import",
-    command: `configurations import ${folder}/X.zip -n X --if-present overwrite`,
+    command: "configurations import X.zip -n X --if-present overwrite",
     shown: "configurations get a -n X",
     again: /^1 configuration imported/,
   },
