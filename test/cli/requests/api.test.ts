@@ -133,12 +133,16 @@ test("--timeout bounds a write as a whole: a member that is asked later has less
   expect(silentFor(other.url)).toBeLessThan(silentFor(frozen.url));
 });
 
-test("a change of the cluster is not sent to a second member: the first may have done it", async () => {
-  const broken = await fakeApi((question) => (question.startsWith("GET") ? {} : { instead: "break" }));
-  const other = await fakeApi(() => ({}));
-  const { status } = await rollcall("member", "remove", "n3", "-s", `${broken.url},${other.url}`);
+test.each<[string, FakeAnswer]>([
+  ["a broken connection", { instead: "break" }],
+  ["the 503 of a proxy", { status: 503, body: "upstream connect error" }],
+])("a change of the cluster is not repeated after %s: it may have been made", async (_failure, failure) => {
+  // Either member may get the change: a command goes on with the next one if its read is slow.
+  const answer = (question: string): FakeAnswer => (question.startsWith("GET") ? {} : failure);
+  const [one, other] = [await fakeApi(answer), await fakeApi(answer)];
+  const { status } = await rollcall("member", "remove", "n3", "-s", `${one.url},${other.url}`);
   expect(status).toBe(6);
-  expect(other.writes).toEqual([]);
+  expect([...one.writes, ...other.writes]).toEqual(["DELETE /v1/cluster/members/n3"]);
 });
 
 test("a change of the cluster that every member refuses is not tried again", async () => {
@@ -223,13 +227,4 @@ test("a write that is redirected had no effect", async () => {
   const { status, noted } = await rollcall(...clear, "-s", url);
   expect(status).not.toBe(6);
   expect(noted).not.toContain("may have taken effect");
-});
-
-test("a change of the cluster is not repeated after the 503 of a proxy, which may have passed it on", async () => {
-  const answer = (question: string): FakeAnswer =>
-    question.startsWith("GET") ? {} : { status: 503, body: "upstream connect error" };
-  const [one, other] = [await fakeApi(answer), await fakeApi(answer)];
-  const { status } = await rollcall("member", "remove", "n3", "-s", `${one.url},${other.url}`);
-  expect(status).toBe(6);
-  expect(other.writes).toEqual([]);
 });
