@@ -63,15 +63,18 @@ test.each([
   [6_000, 5],
   [1_000, 0],
 ])("after a refusal that took %d ms of its 10 s, members add exits with %d", async (tookMs, status) => {
-  const [slow, other] = [await aMember(), await aMember()];
+  const [one, other] = [await aMember(), await aMember()];
   const now = performance.now.bind(performance);
-  slow.member.changeMembership = () => {
-    vi.spyOn(performance, "now").mockImplementation(() => now() + tookMs);
-    return Promise.reject(new RollcallError("unavailable", "n9 cannot be added"));
-  };
+  // Either member may be the first to get the change: a command goes on with the next one if its read is slow.
+  one.member.changeMembership = other.member.changeMembership = vi
+    .fn(async () => {})
+    .mockImplementationOnce(() => {
+      vi.spyOn(performance, "now").mockImplementation(() => now() + tookMs);
+      return Promise.reject(new RollcallError("unavailable", "n9 cannot be added"));
+    });
   const urls = ["--peer-url", "http://127.0.0.1:1", "--client-url", "http://127.0.0.1:2"];
-  other.member.clusterId = slow.member.clusterId;
-  expect((await rollcall("members", "add", "n9", ...urls, "-s", `${slow.url},${other.url}`)).status).toBe(
+  other.member.clusterId = one.member.clusterId;
+  expect((await rollcall("members", "add", "n9", ...urls, "-s", `${one.url},${other.url}`)).status).toBe(
     status,
   );
 });
