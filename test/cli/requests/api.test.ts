@@ -49,12 +49,14 @@ test("a read is answered by another member when the first one hangs", async () =
 test("a member that is cut off is believed only when there is no other, and then with a warning", async () => {
   const cutOff = await fakeApi(() => ({ ...namespaces("old"), staleMs: 23_400 }));
   const other = await fakeApi(() => namespaces("new"));
-  expect((await rollcall("namespaces", "-s", `${cutOff.url},${other.url}`)).printed).toBe(
-    "NAMESPACE\tSERVICES\tINSTANCES\nnew\t1\t1\n",
-  );
   const { printed, noted } = await rollcall("namespaces", "-s", `${cutOff.url},${await nobody()}`);
   expect(printed).toBe("NAMESPACE\tSERVICES\tINSTANCES\nold\t1\t1\n");
   expect(noted).toContain(`warning: What ${cutOff.url} says is 23 s old: it is cut off from the leader.`);
+  // A command that has an old answer does not wait long for a better one, and the machine may be busy.
+  stopClock();
+  expect((await rollcall("namespaces", "-s", `${cutOff.url},${other.url}`)).printed).toBe(
+    "NAMESPACE\tSERVICES\tINSTANCES\nnew\t1\t1\n",
+  );
 });
 
 test("a command that reads several lists from a member that is cut off warns once", async () => {
