@@ -147,6 +147,14 @@ test.each<[string, FakeAnswer]>([
   expect([...one.writes, ...other.writes]).toEqual(["DELETE /v1/cluster/members/n3"]);
 });
 
+test("a change without an idempotency key is not sent to a second member while the first is silent", async () => {
+  const hang = (question: string): FakeAnswer => (question.startsWith("GET") ? {} : { instead: "hang" });
+  const [one, other] = [await fakeApi(hang), await fakeApi(hang)];
+  const { status } = await onFakeClock("member", "remove", "n3", "-s", `${one.url},${other.url}`);
+  expect(status).toBe(6);
+  expect([...one.writes, ...other.writes]).toEqual(["DELETE /v1/cluster/members/n3"]);
+});
+
 test("a change of the cluster that every member refuses is not tried again", async () => {
   const refuse = (question: string): FakeAnswer =>
     question.startsWith("GET")
