@@ -67,7 +67,7 @@ test.each([
   const now = performance.now.bind(performance);
   // Either member may be the first to get the change: a command goes on with the next one if its read is slow.
   one.member.changeMembership = other.member.changeMembership = vi
-    .fn(async () => {})
+    .fn<() => Promise<void>>(async () => {})
     .mockImplementationOnce(() => {
       vi.spyOn(performance, "now").mockImplementation(() => now() + tookMs);
       return Promise.reject(new RollcallError("unavailable", "n9 cannot be added"));
