@@ -4,6 +4,8 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import type { MemberResponse } from "../../src/agent/forward/contract.ts";
+import { RollcallError } from "../../src/base/lib/errors.ts";
 import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
 import { CatchUp } from "../../src/serving/access/catch-up.ts";
 import { keyRoots } from "../../src/state/keyspace/model.ts";
@@ -12,7 +14,13 @@ import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
-import { advanceDuring, pollWithin, restoreClock, stopClock } from "../support/time/fake-clock.ts";
+import {
+  advanceDuring,
+  advanceUntil,
+  pollWithin,
+  restoreClock,
+  stopClock,
+} from "../support/time/fake-clock.ts";
 import { aResult, aService, SimulatedAgent, type Simulated } from "../support/clients/simulated-agent.ts";
 
 const nodes = "rollcall.consul/services:nodes";
@@ -30,6 +38,15 @@ function soon<Value>(read: () => Value) {
 
 /** Dies between requests. A heartbeat that is still open could count after the test has moved the time. */
 class Agent extends SimulatedAgent {
+  /** The next heartbeat is its last request. Resolves with the status of the response. */
+  async lastHeartbeat(): Promise<unknown> {
+    await advanceDuring(Promise.allSettled(this.openRequests));
+    await advanceUntil(() => this.openRequests.size > 0);
+    this.isCutOff = true;
+    const [response] = await advanceDuring(Promise.all(this.openRequests));
+    return (response as MemberResponse).status;
+  }
+
   override async kill(): Promise<void> {
     this.isCutOff = true;
     if (vi.isFakeTimers()) await advanceDuring(Promise.allSettled(this.openRequests));
@@ -141,6 +158,32 @@ test("a dead machine takes down all its services and its default sessions after 
   member.advance(hourMs);
   expect(member.registry.instanceCount).toBe(0);
 });
+
+test("a member that was frozen catches up before it counts a heartbeat, and revives no dead machine", async () => {
+  const { start, member, statuses } = await site();
+  const agent = await start();
+  member.stale = 7_000;
+  vi.spyOn(member, "read").mockImplementation(async ({ consistency }) => {
+    if (consistency === "linearizable") member.advance(7_000);
+  });
+  expect(await agent.lastHeartbeat()).toBe(409);
+  expect(statuses()).toEqual(["pay-web down", "shop-web down"]);
+});
+
+test.each(["catches up", "cannot catch up"])(
+  "a member that is behind and %s counts a living machine's heartbeat",
+  async (what) => {
+    const { start, member, statuses } = await site();
+    const agent = await start();
+    member.stale = 4_000;
+    if (what === "cannot catch up")
+      vi.spyOn(member, "read").mockRejectedValue(new RollcallError("overloaded", "too many reads wait"));
+    member.advance(4_000);
+    expect(await agent.lastHeartbeat()).toBe(200);
+    member.advance(5_900);
+    expect(statuses()).toEqual(bothUp);
+  },
+);
 
 test.each(["stop", "kill"] as const)(
   "a quick restart after a %s changes no service and ends no session",

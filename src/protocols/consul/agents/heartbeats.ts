@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { aliveCheckId } from "../../../base/lib/reserved.ts";
 import { heartbeatRoundMs } from "../../../base/lib/agent-protocol.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller, Core } from "../../../serving/contract.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { hasLivingAgent } from "../../../state/registry/agents.ts";
@@ -10,6 +11,7 @@ import type { CheckReport } from "../../../state/registry/commands.ts";
 import { isClientGone } from "../../../serving/request.ts";
 import { nodesPlace } from "../../../state/registry/model.ts";
 import type { ConsulCall } from "../call.ts";
+import { agentNode } from "../services/lookup.ts";
 import { aliveOutputs } from "../translation/instances.ts";
 import { claimedNode } from "./ownership.ts";
 
@@ -18,11 +20,18 @@ const reportsMax = 500;
 /** Leaves the agent time to try another member before its node is due. */
 const timeoutMs = 2_000;
 
+/** A member that is further behind may not know that a node has died. */
+const staleMsMax = 1_000;
+
+/** How long heartbeats wait for such a member to catch up. */
+const catchUpMs = 1_000;
+
 /** It revives no dead node, because the results of its checks may be old. The agent sends its changes first. */
 export async function heartbeat(call: ConsulCall): Promise<HttpResponse> {
-  const { caller } = call;
   const node = await claimedNode(call, hasLivingAgent);
-  await caller.core.shared(Rounds).join(node.id, caller);
+  await call.caller.core.shared(Rounds).join(node.id, call);
+  // The round has left out a node that died meanwhile, and its agent must learn that.
+  await claimedNode(call, hasLivingAgent);
   return json(200, true);
 }
 
@@ -33,30 +42,38 @@ export function aliveReport(id: string): CheckReport {
 
 class Rounds {
   readonly #own: Caller;
-  #next: { readonly callers: Map<string, Caller>; readonly committed: Promise<void> } | null = null;
+  #next: { readonly calls: Map<string, ConsulCall>; readonly committed: Promise<void> } | null = null;
 
   constructor(core: Core) {
     this.#own = core.own;
   }
 
-  join(node: string, caller: Caller): Promise<void> {
-    if (this.#next === null || this.#next.callers.size >= reportsMax) {
-      const callers = new Map<string, Caller>();
-      this.#next = { callers, committed: this.#commit(callers) };
+  join(node: string, call: ConsulCall): Promise<void> {
+    if (this.#next === null || this.#next.calls.size >= reportsMax) {
+      const calls = new Map<string, ConsulCall>();
+      this.#next = { calls, committed: this.#commit(calls) };
     }
-    this.#next.callers.set(node, caller);
+    this.#next.calls.set(node, call);
     return this.#next.committed;
   }
 
-  async #commit(callers: ReadonlyMap<string, Caller>): Promise<void> {
+  async #commit(calls: ReadonlyMap<string, ConsulCall>): Promise<void> {
     // By the wall clock, so that the rounds of all members share their syncs.
     await sleep(heartbeatRoundMs - (Date.now() % heartbeatRoundMs));
-    if (this.#next?.callers === callers) this.#next = null;
+    if (this.#next?.calls === calls) this.#next = null;
     // A member that was frozen reads old heartbeats, whose agents may have died since.
-    const reports = [...callers]
-      .filter(([, { request }]) => !isClientGone(request))
+    if (this.#own.member.staleMs() > staleMsMax) await this.#tryToCatchUp();
+    const reports = [...calls]
+      .filter(([node, call]) => !isClientGone(call.caller.request) && hasLivingAgent(agentNode(call, node)))
       .map(([node]) => aliveReport(node));
     if (reports.length > 0)
       await this.#own.write({ kind: "reportChecks", reports, voters: [] }, { timeoutMs });
+  }
+
+  /** If that fails, the heartbeats are still sent: a slow member must not cost living agents their nodes. */
+  async #tryToCatchUp(): Promise<void> {
+    await this.#own.read({ consistency: "linearizable", waitMs: catchUpMs }).catch((error: unknown) => {
+      if (!(error instanceof RollcallError)) throw error;
+    });
   }
 }
