@@ -170,6 +170,15 @@ test("a member that was frozen catches up before it counts a heartbeat, and revi
   expect(statuses()).toEqual(["pay-web down", "shop-web down"]);
 });
 
+test("a member that is only slow sends heartbeats on without catching up", async () => {
+  const { start, member } = await site();
+  const agent = await start();
+  member.stale = 2_500;
+  const read = vi.spyOn(member, "read");
+  expect(await agent.lastHeartbeat()).toBe(200);
+  expect(read).not.toHaveBeenCalledWith(expect.objectContaining({ consistency: "linearizable" }));
+});
+
 test.each(["catches up", "cannot catch up"])(
   "a member that is behind and %s counts a living machine's heartbeat",
   async (what) => {
