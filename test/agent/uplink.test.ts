@@ -159,15 +159,39 @@ test("a dead machine takes down all its services and its default sessions after 
   expect(member.registry.instanceCount).toBe(0);
 });
 
-test("a member that was frozen catches up before it counts a heartbeat, and revives no dead machine", async () => {
+test.each([
+  { when: "before", staleMsAtStart: 7_000, staleMsAtEnd: 0 },
+  { when: "during", staleMsAtStart: 0, staleMsAtEnd: 7_000 },
+])(
+  "a member that was frozen $when a round of heartbeats catches up first, and revives no dead machine",
+  async ({ staleMsAtStart, staleMsAtEnd }) => {
+    const { start, member, statuses } = await site();
+    const agent = await start();
+    // The round starts at the moment when the heartbeat arrives.
+    let arrivedAtMs: number | undefined;
+    vi.spyOn(member, "staleMs").mockImplementation(() => {
+      arrivedAtMs ??= performance.now();
+      return performance.now() === arrivedAtMs ? staleMsAtStart : staleMsAtEnd;
+    });
+    vi.spyOn(member, "read").mockImplementation(async ({ consistency }) => {
+      if (consistency === "linearizable") member.advance(7_000);
+    });
+    expect(await agent.lastHeartbeat()).toBe(409);
+    expect(statuses()).toEqual(["pay-web down", "shop-web down"]);
+  },
+);
+
+test("a member that learns of a machine's death while it waits in vain for the leader does not revive it", async () => {
   const { start, member, statuses } = await site();
   const agent = await start();
   member.stale = 7_000;
-  vi.spyOn(member, "read").mockImplementation(async ({ consistency }) => {
-    if (consistency === "linearizable") member.advance(7_000);
+  const read = vi.spyOn(member, "read").mockImplementationOnce(async () => {
+    member.advance(7_000);
+    throw new RollcallError("no_leader", "no leader confirmed it in time");
   });
   expect(await agent.lastHeartbeat()).toBe(409);
   expect(statuses()).toEqual(["pay-web down", "shop-web down"]);
+  expect(read.mock.calls[0]).toMatchObject([{ consistency: "linearizable", waitMs: 1_000 }]);
 });
 
 test("a member that is only slow sends heartbeats on without catching up", async () => {
