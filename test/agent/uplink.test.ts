@@ -161,7 +161,7 @@ test("a dead machine takes down all its services and its default sessions after 
 
 test.each([
   { when: "before", staleMsAtStart: 7_000, staleMsAtEnd: 0 },
-  { when: "during", staleMsAtStart: 0, staleMsAtEnd: 7_000 },
+  { when: "during", staleMsAtStart: 0, staleMsAtEnd: 3_500 },
 ])(
   "a member that was frozen $when a round of heartbeats catches up first, and revives no dead machine",
   async ({ staleMsAtStart, staleMsAtEnd }) => {
@@ -174,6 +174,8 @@ test.each([
       return performance.now() === arrivedAtMs ? staleMsAtStart : staleMsAtEnd;
     });
     vi.spyOn(member, "read").mockImplementation(async ({ consistency }) => {
+      // Only a round that waits for the read sees the death.
+      await Promise.resolve();
       if (consistency === "linearizable") member.advance(7_000);
     });
     expect(await agent.lastHeartbeat()).toBe(409);
@@ -186,6 +188,7 @@ test("a member that learns of a machine's death while it waits in vain for the l
   const agent = await start();
   member.stale = 7_000;
   const read = vi.spyOn(member, "read").mockImplementationOnce(async () => {
+    await Promise.resolve();
     member.advance(7_000);
     throw new RollcallError("no_leader", "no leader confirmed it in time");
   });
