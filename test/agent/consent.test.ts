@@ -1,7 +1,7 @@
 /** The agent's local API with its real uplink and a member: what a 200 means, and what the end of a token does. */
 
 import { hash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { readConfiguration } from "../../src/agent/files/folder.ts";
 import { NoResponse, type MemberRequest } from "../../src/agent/forward/contract.ts";
@@ -18,7 +18,7 @@ import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { pollWithin, restoreClock, stopClock } from "../support/time/fake-clock.ts";
 import { HandClock } from "../support/time/hand-clock.ts";
-import { checkAsyncProperty } from "../support/property.ts";
+import { checkProperty } from "../support/property.ts";
 import { folderWith, writeFiles } from "./folder.ts";
 
 const nodes = "rollcall.consul/services:nodes";
@@ -552,5 +552,5 @@ async function play(all: readonly Step[]): Promise<void> {
 }
 
 test("after any requests, reloads, rotations and outages, consumers see what the agent reports, or a problem says why not (long)", async () => {
-  await checkAsyncProperty("agent/consent", 8, fc.array(steps, { minLength: 15, maxLength: 30 }), play);
+  await checkProperty("agent/consent", 8, fc.array(steps, { minLength: 15, maxLength: 30 }), play);
 });

@@ -1,7 +1,7 @@
 // DNS through the agent, to a member in this process.
 
 import { decode, encode, type Packet } from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { DnsForwarder } from "../../src/agent/forward/dns.ts";
 import { Failover } from "../../src/agent/forward/failover.ts";
@@ -84,7 +84,7 @@ test("the oldest answers give way to new ones", async () => {
 test("a damaged query gets a response with its id, or none", async () => {
   const { dns } = await start();
   const whole = queryFor("web.service.consul", edns);
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.nat(whole.length - 1),
     fc.nat(255),
     fc.nat(200),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { readService } from "../../src/agent/files/definitions.ts";
 import { parseHcl } from "../../src/agent/files/hcl.ts";
@@ -68,31 +68,31 @@ const { body } = fc.letrec<{ value: Written; body: Written }>((tie) => ({
     })),
 }));
 
-test("any document is read back, however it is written", () => {
-  checkProperty("agent/hcl", 1_000, body, ({ text, meant }) => {
+test("any document is read back, however it is written", async () => {
+  await checkProperty("agent/hcl", 1_000, body, ({ text, meant }) => {
     expect(plain(parseHcl(text))).toEqual(meant);
   });
 });
 
-test("a fault after any document has the right line", () => {
-  checkProperty("agent/hcl", 300, body, ({ text }) => {
+test("a fault after any document has the right line", async () => {
+  await checkProperty("agent/hcl", 300, body, ({ text }) => {
     expect(faultOf(() => parseHcl(`${text};`))?.line).toBe(text.split("\n").length);
   });
 });
 
-test("a block that is cut off anywhere is refused", () => {
-  checkProperty("agent/hcl", 500, fc.tuple(body, fc.nat()), ([{ text }, at]) => {
+test("a block that is cut off anywhere is refused", async () => {
+  await checkProperty("agent/hcl", 500, fc.tuple(body, fc.nat()), ([{ text }, at]) => {
     const whole = `service {${text}}`;
     expect(faultOf(() => parseHcl(whole.slice(0, 1 + (at % (whole.length - 1)))))).not.toBeNull();
   });
 });
 
-test("a damaged service is read, or refused with one of its lines (long)", () => {
+test("a damaged service is read, or refused with one of its lines (long)", async () => {
   const samples = [
     'name = "web"\nport = 80\nmeta { a = "${b}\\u00e4" }\ncheck { http = "http://a:1/b"\ninterval = "1s" }',
     '{"name":"web",\n"tags":["a"],\n"checks":[{"tcp":"a:1","interval":"1s"},{"ttl":"5s"}]}',
   ];
-  checkProperty(
+  await checkProperty(
     "agent/hcl",
     3_000,
     damaged(fc.constantFrom(...samples.map((one) => Buffer.from(one)))),

@@ -1,12 +1,12 @@
 /** Whatever is written through one protocol, every other protocol goes on serving. `FUZZ=50` makes it a long run. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { gateways } from "../../src/base/config/gateways.ts";
 import { nodesPlace, type Instance } from "../../src/state/registry/model.ts";
 import { deregister, register } from "../support/values/commands.ts";
 import type { LocalMember } from "../support/clusters/local-member.ts";
-import { checkAsyncProperty } from "../support/property.ts";
+import { checkProperty } from "../support/property.ts";
 import { allDrivers } from "./all-drivers.ts";
 import { host } from "./driver.ts";
 import { instanceWriters, keyWriters, oddInstance, oddKey, send, usualInstance } from "./odd-writes.ts";
@@ -85,7 +85,7 @@ test(
       }),
       keys: fc.array(fc.tuple(fc.constantFrom(...Object.keys(keyWriters)), oddKey), { maxLength: 4 }),
     });
-    await checkAsyncProperty("guarantees/odd-input", 40, writes, async ({ native, instances, keys }) => {
+    await checkProperty("guarantees/odd-input", 40, writes, async ({ native, instances, keys }) => {
       clear();
       bugs.length = 0;
       for (const [name, instance] of [...instances, ["HTTP API", native] as const]) {

@@ -1,6 +1,6 @@
 /** Writes with odd names, metadata and keys, in each protocol that can write them. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { recordedKeys } from "../protocols/common/keys/recorded-keys.ts";
 import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
 import { host, type Endpoint } from "./driver.ts";

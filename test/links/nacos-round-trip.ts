@@ -5,7 +5,7 @@
 
 import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished } from "vitest";
 import { z } from "zod";
 import { parseAddress } from "../../src/links/address.ts";
@@ -15,7 +15,7 @@ import type { ServeOptions } from "../protocols/native/harness.ts";
 import { serveHttp } from "../protocols/nacos/serve-nacos.ts";
 import { freePorts } from "../support/machine/free-ports.ts";
 import type { Fields } from "../support/clients/nacos-client.ts";
-import { checkAsyncProperty } from "../support/property.ts";
+import { checkProperty } from "../support/property.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
 import { pollFor } from "../support/time/running-time.ts";
 
@@ -151,7 +151,7 @@ function asRead({ metadata, instanceHeartBeatTimeOut: _, ipDeleteTimeout: __, ..
   };
 }
 
-/** `file`: for `checkAsyncProperty`. Each run has ten instances. */
+/** `file`: for `checkProperty`. Each run has ten instances. */
 export async function expectEqualInstances(file: string, runs: number, old: NacosAt): Promise<void> {
   const { home, notes } = await linkTo(old);
   // Nacos probes persistent instances.
@@ -161,7 +161,7 @@ export async function expectEqualInstances(file: string, runs: number, old: Naco
   const [openPort, [closedPort = 0]] = [(provider.address() as AddressInfo).port, await freePorts(1)];
   let services = 0;
 
-  await checkAsyncProperty(file, runs, batchOf(10, instance), async (all) => {
+  await checkProperty(file, runs, batchOf(10, instance), async (all) => {
     const roundTrips = all.map(async ({ isAtOld, group, name, metadata, ...given }) => {
       const [from, to] = isAtOld ? [old, home] : [home, old];
       const serviceName = `${group}@@${(services += 1)}${name}`;
@@ -206,7 +206,7 @@ export async function expectEqualConfigurations(file: string, runs: number, old:
   let names = 0;
   // Nacos 3 does not show these.
   const hidden = (await old.isVersion3()) ? { use: undefined, effect: undefined, schema: undefined } : {};
-  await checkAsyncProperty(file, runs, batchOf(5, history), async (all) => {
+  await checkProperty(file, runs, batchOf(5, history), async (all) => {
     const named = all.map(({ group, versions }) => ({
       name: { group, dataId: `c${(names += 1)}` },
       versions,

@@ -3,12 +3,12 @@
  * The old registry is a real server, or a second Rollcall.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect } from "vitest";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { serve } from "../protocols/native/harness.ts";
-import { checkAsyncProperty } from "../support/property.ts";
+import { checkProperty } from "../support/property.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
 import { ask, json, type Json } from "./protocols.ts";
@@ -40,7 +40,7 @@ async function holds(file: string, { link, sides, provider, ...trip }: Trip): Pr
   let services = 0;
   // Many at once, because a real registry takes seconds to show one.
   const providers = fc.noShrink(fc.array(provider, { minLength: 30, maxLength: 30 }));
-  await checkAsyncProperty(file, 1, providers, async (all) => {
+  await checkProperty(file, 1, providers, async (all) => {
     const registered = [];
     for (const one of all)
       for (const from of ["old", "home"] as const) {
@@ -80,7 +80,7 @@ export async function expectRegionRoundTrip(file: string): Promise<void> {
       ...Object.fromEntries(Object.keys(fields).map((field) => [field, instance[field]])),
       metadata: withoutMarks(instance.metadata),
     }));
-  await checkAsyncProperty(file, 30, someOf(fields, "host", "port"), async (provider) => {
+  await checkProperty(file, 30, someOf(fields, "host", "port"), async (provider) => {
     await west.register("w1", { ...provider, ttlMs: 600_000 });
     const original = await read(there, "default");
     expect(original).toMatchObject([provider]);

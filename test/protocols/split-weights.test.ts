@@ -1,7 +1,7 @@
 /** A traffic split in the weights that Nacos, Consul and DNS list. */
 
 import { Resolver } from "node:dns/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { leftoversInWords, sharesOf } from "../../src/api/diagnosis/split.ts";
 import { finish } from "../../src/base/lib/steps.ts";
@@ -423,7 +423,7 @@ function sum(numbers: readonly number[]): number {
   return numbers.reduce((all, one) => all + one, 0);
 }
 
-const samples = fc.sample(fc.record({ fleet: fleets, shares: splits }), { seed: 1, numRuns: 20 });
+const samples = await fc.sample(fc.record({ fleet: fleets, shares: splits }), { seed: 1, numRuns: 20 });
 
 describe.each(samples.map((sample, i) => ({ ...sample, tier: i < 4 ? "" : " (long)" })))(
   "random fleet %#",
@@ -490,8 +490,8 @@ describe.each(samples.map((sample, i) => ({ ...sample, tier: i < 4 ? "" : " (lon
   },
 );
 
-test("each version gets its share, less the calls that `split` reports for the versions without one", () => {
-  checkProperty("split-weights", 1_000, fc.tuple(fleets, splits), ([fleet, shares]) => {
+test("each version gets its share, less the calls that `split` reports for the versions without one", async () => {
+  await checkProperty("split-weights", 1_000, fc.tuple(fleets, splits), ([fleet, shares]) => {
     const up = fleet
       .filter(({ status }) => status === "up")
       .map(({ version = null, weight }) => ({ version, weight }));

@@ -6,7 +6,7 @@
  */
 
 import { join, resolve } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeEntry, encodeCommands } from "../../src/state/machine/command-codec.ts";
 import { isInForce } from "../../src/state/common/versions.ts";
 import { withDecisions } from "../state/machine/random-logs.ts";
@@ -43,11 +43,13 @@ function record(name: string, entries: readonly RandomCommands.RandomEntry[]): v
   writeLog(name, log);
 }
 
-const randomEntries = fc.sample(entry, { seed: 1, numRuns: 1_500 }).map(({ passMs, envelopes }, i) => {
-  // A kept result is part of the state, with the words of its error.
-  const kept = envelopes.map((one, j) => ({ ...one, idempotencyKey: one.idempotencyKey ?? `${i}-${j}` }));
-  return { passMs, envelopes: i % 2 === 0 ? kept : envelopes };
-});
+const randomEntries = (await fc.sample(entry, { seed: 1, numRuns: 1_500 })).map(
+  ({ passMs, envelopes }, i) => {
+    // A kept result is part of the state, with the words of its error.
+    const kept = envelopes.map((one, j) => ({ ...one, idempotencyKey: one.idempotencyKey ?? `${i}-${j}` }));
+    return { passMs, envelopes: i % 2 === 0 ? kept : envelopes };
+  },
+);
 record(`commands-${version}`, randomEntries);
 record(`directed-${version}`, directedEntries(version));
 // A later release has the texts and limits of the earlier ones too.

@@ -6,7 +6,7 @@
 import { globSync, rmSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, test } from "vitest";
 import { DecodeError } from "../../src/base/lib/message-pack.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
@@ -58,7 +58,7 @@ test.each(releaseNames)(
   async (name) => {
     const released = await codecOf(releases[name]);
     const version = newestVersionOf(released);
-    checkProperty("released-decoders", 10_000, anyCommand, (command) => {
+    await checkProperty("released-decoders", 10_000, anyCommand, (command) => {
       fc.pre(versionOf(command) <= version);
       const bytes = today.encodeCommands({ version, envelopes: [anEnvelope(command)] });
       const again = released.encodeCommands(released.decodeCommands(bytes));

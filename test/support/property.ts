@@ -4,7 +4,7 @@
  */
 
 import { crc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const seed = Number(process.env["SEED"] ?? 1);
 const factor = Number(process.env["FUZZ"] ?? 1);
@@ -13,30 +13,16 @@ const factor = Number(process.env["FUZZ"] ?? 1);
  * @param file The test file, as `npm run unit -- FILE` finds it.
  * @param runs How many inputs to try.
  */
-export function checkProperty<Input>(
+export async function checkProperty<Input>(
   file: string,
   runs: number,
   arbitrary: fc.Arbitrary<Input>,
-  holds: (input: Input) => void,
-): void {
-  try {
-    fc.assert(fc.property(arbitrary, holds), { seed, numRuns: runs * factor });
-  } catch (error) {
-    printReplay(file);
-    throw error;
-  }
-}
-
-export async function checkAsyncProperty<Input>(
-  file: string,
-  runs: number,
-  arbitrary: fc.Arbitrary<Input>,
-  holds: (input: Input) => Promise<void>,
+  holds: (input: Input) => void | Promise<void>,
 ): Promise<void> {
   try {
-    await fc.assert(fc.asyncProperty(arbitrary, holds), { seed, numRuns: runs * factor });
+    await fc.assert(fc.property(arbitrary, holds), { seed, numRuns: runs * factor });
   } catch (error) {
-    printReplay(file);
+    console.error(`replay: SEED=${seed} FUZZ=${factor} npm run unit -- ${file}`);
     throw error;
   }
 }
@@ -50,10 +36,6 @@ export function damaged(valid: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Buffer> {
     for (const { at, removed, added } of edits) bytes.splice(at % (bytes.length + 1), removed, ...added);
     return Buffer.from(bytes);
   });
-}
-
-function printReplay(file: string): void {
-  console.error(`replay: SEED=${seed} FUZZ=${factor} npm run unit -- ${file}`);
 }
 
 /** Seeds for a test that draws its own values: one, or more in a long run. They differ between names. */

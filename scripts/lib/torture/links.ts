@@ -125,7 +125,7 @@ class Direction {
     this.#target = target;
     this.#state = state;
     this.#chunk = first;
-    source.on("data", (chunk) => this.#take(chunk));
+    source.on("data", (chunk: Buffer) => this.#take(chunk));
     source.on("end", () => this.#end("closed"));
     source.on("error", () => this.#end("broken"));
     source.on("close", () => this.#end("closed"));

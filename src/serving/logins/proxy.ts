@@ -59,7 +59,8 @@ export async function tunnel(
         httpsRequest(proxy.origin, { ...options, servername: serverNameOf(proxy) })
       : httpRequest(proxy.origin, options);
   const [{ statusCode = 0 }, socket] = (await once(request.end(), "connect")) as [IncomingMessage, Socket];
-  // Node 24.24 fails a new request if its socket has unread bytes, such as an early ServerHello. A wrapper avoids that.
+  // Node fails a new request if its socket has unread bytes, such as an early ServerHello. A wrapper avoids that.
+  // @ts-expect-error Node documents a pair of its own streams, but its types allow only web streams.
   if (statusCode >= 200 && statusCode < 300) return Duplex.from({ readable: socket, writable: socket });
   socket.destroy();
   throw new Error(`the proxy refuses with status ${statusCode}`);

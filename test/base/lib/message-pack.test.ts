@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Packr } from "msgpackr";
 import { expect, test } from "vitest";
 import { decode, DecodeError, encode, type FieldReader } from "../../../src/base/lib/message-pack.ts";
@@ -58,22 +58,22 @@ function asWritten(value: unknown): unknown {
   return value === 0 ? 0 : value;
 }
 
-test("fields come back as they were written", () => {
-  checkProperty("message-pack", 500, fc.array(field, { maxLength: 20 }), (written) => {
+test("fields come back as they were written", async () => {
+  await checkProperty("message-pack", 500, fc.array(field, { maxLength: 20 }), (written) => {
     const bytes = bytesOf(...written.map(({ value }) => value));
     const read = decode(bytes, "fields", (fields) => written.map((one) => one.read(fields)));
     expect(read.map(asWritten)).toEqual(written.map(({ value }) => asWritten(value)));
   });
 });
 
-test("bytes that were cut or changed are read or refused, and nothing else happens", () => {
+test("bytes that were cut or changed are read or refused, and nothing else happens", async () => {
   const damaged = fc.tuple(
     fc.array(field, { minLength: 1, maxLength: 5 }),
     fc.nat(),
     fc.nat(255),
     fc.boolean(),
   );
-  checkProperty("message-pack", 2_000, damaged, ([written, position, byte, isCut]) => {
+  await checkProperty("message-pack", 2_000, damaged, ([written, position, byte, isCut]) => {
     const bytes = bytesOf(...written.map(({ value }) => value));
     const place = position % bytes.length;
     bytes[place] = byte;
@@ -85,10 +85,15 @@ test("bytes that were cut or changed are read or refused, and nothing else happe
   });
 });
 
-test("arbitrary bytes are read or refused, and nothing else happens", () => {
-  checkProperty("message-pack", 2_000, fc.tuple(fc.uint8Array({ maxLength: 64 }), field), ([bytes, one]) => {
-    expect(["read", "refused"]).toContain(outcomeOf(() => decode(bytes, "fields", one.read)));
-  });
+test("arbitrary bytes are read or refused, and nothing else happens", async () => {
+  await checkProperty(
+    "message-pack",
+    2_000,
+    fc.tuple(fc.uint8Array({ maxLength: 64 }), field),
+    ([bytes, one]) => {
+      expect(["read", "refused"]).toContain(outcomeOf(() => decode(bytes, "fields", one.read)));
+    },
+  );
 });
 
 function outcomeOf(read: () => unknown): string {

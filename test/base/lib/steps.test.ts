@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { JsonPairs, jsonText } from "../../../src/base/lib/long-text.ts";
 import { SortedByName } from "../../../src/base/lib/sorted-by-name.ts";
@@ -13,12 +13,12 @@ test("sorting in steps gives the order of a stable sort", () => {
   expect(finish(sortInSteps(items, compare))).toEqual(items.toSorted(compare));
 });
 
-test("JSON in steps is the text of JSON.stringify, without the items that are undefined", () => {
+test("JSON in steps is the text of JSON.stringify, without the items that are undefined", async () => {
   const items = fc.array(fc.option(fc.jsonValue({ maxDepth: 1 }), { nil: undefined, freq: 2 }), {
     maxLength: 100,
     size: "max",
   });
-  checkProperty(file, 200, fc.tuple(fc.jsonValue(), items), ([plain, all]) => {
+  await checkProperty(file, 200, fc.tuple(fc.jsonValue(), items), ([plain, all]) => {
     const pairs = all.map((item, i) => (item === undefined ? undefined : ([`"${i}`, item] as const)));
     const long = { plain, toJSON: 1, absent: undefined, list: all.values(), map: new JsonPairs(pairs) };
     const map = Object.fromEntries(pairs.filter((pair) => pair !== undefined));
@@ -27,9 +27,9 @@ test("JSON in steps is the text of JSON.stringify, without the items that are un
   });
 });
 
-test("items stay sorted by name through any changes, and an array that was read stays as it is", () => {
+test("items stay sorted by name through any changes, and an array that was read stays as it is", async () => {
   const change = fc.tuple(fc.nat(150).map(String), fc.constantFrom("set", "set", "set", "remove", "read"));
-  checkProperty(file, 20, fc.array(change, { maxLength: 400, size: "max" }), (changes) => {
+  await checkProperty(file, 20, fc.array(change, { maxLength: 400, size: "max" }), (changes) => {
     const sorted = new SortedByName<readonly [string, number]>(([name]) => name);
     const model = new Map<string, number>();
     const read: [unknown, unknown][] = [];

@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesOfIp, canonicalIp, ipOfBytes, isLoopback, remoteIp } from "../../../src/base/net/ip-address.ts";
 import { checkProperty } from "../../support/property.ts";
 
-test("every spelling of an IPv6 address has the text that a URL gives it", () => {
-  checkProperty("ip-address", 2_000, fc.ipV6(), (ip) => {
+test("every spelling of an IPv6 address has the text that a URL gives it", async () => {
+  await checkProperty("ip-address", 2_000, fc.ipV6(), (ip) => {
     const canonical = new URL(`http://[${ip}]`).hostname.slice(1, -1);
     expect(canonicalIp(ip)).toBe(canonical);
     expect(ipOfBytes(bytesOfIp(ip)!)).toBe(canonical);

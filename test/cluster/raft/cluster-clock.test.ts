@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ClusterClock, electionGraceMs, isClockEntryDue } from "../../../src/cluster/raft/cluster-clock.ts";
 import { defaultRaftConfig } from "../../../src/cluster/raft/config.ts";
@@ -35,9 +35,9 @@ test("reading the clock gives the next stamp", () => {
   }
 });
 
-test("cluster time is an integer, never decreases, and never advances more than real time", () => {
+test("cluster time is an integer, never decreases, and never advances more than real time", async () => {
   const waits = fc.array(fc.double({ min: 0, max: 3000, noNaN: true }), { maxLength: 50 });
-  checkProperty("raft/cluster-clock", 100, fc.tuple(waits, fc.nat(500)), ([gaps, graceMs]) => {
+  await checkProperty("raft/cluster-clock", 100, fc.tuple(waits, fc.nat(500)), ([gaps, graceMs]) => {
     const clock = newClock(graceMs);
     let nowMs = 100;
     let last = 5000;

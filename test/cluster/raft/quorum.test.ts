@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hasQuorum, quorumSize, quorumValue, voteResult } from "../../../src/cluster/raft/quorum.ts";
 import type { Voters } from "../../../src/cluster/raft/quorum.ts";
@@ -30,14 +30,14 @@ const values = fc
   .array(fc.nat(20), { minLength: ids.length, maxLength: ids.length })
   .map((numbers) => new Map(ids.map((id, i) => [id, numbers[i] ?? 0])));
 
-test("the value of a quorum is the one that counting finds", () => {
-  checkProperty("raft/quorum", 5000, fc.tuple(memberships, values), ([voters, map]) => {
+test("the value of a quorum is the one that counting finds", async () => {
+  await checkProperty("raft/quorum", 5000, fc.tuple(memberships, values), ([voters, map]) => {
     expect(quorumValue(voters, (id) => map.get(id) ?? 0)).toBe(countedQuorumValue(voters, map));
   });
 });
 
-test("any two quorums of a membership share a member (long)", () => {
-  checkProperty(
+test("any two quorums of a membership share a member (long)", async () => {
+  await checkProperty(
     "raft/quorum",
     5000,
     fc.tuple(memberships, fc.subarray(ids), fc.subarray(ids)),
@@ -48,12 +48,12 @@ test("any two quorums of a membership share a member (long)", () => {
   );
 });
 
-test("an election is lost once those who have not refused are no quorum", () => {
+test("an election is lost once those who have not refused are no quorum", async () => {
   const ballots = fc.array(fc.constantFrom(true, false, undefined), {
     minLength: ids.length,
     maxLength: ids.length,
   });
-  checkProperty("raft/quorum", 5000, fc.tuple(memberships, ballots), ([voters, drawn]) => {
+  await checkProperty("raft/quorum", 5000, fc.tuple(memberships, ballots), ([voters, drawn]) => {
     const cast = new Map(ids.flatMap((id, i) => (drawn[i] === undefined ? [] : [[id, drawn[i]] as const])));
     const granted = (id: NodeId): boolean => cast.get(id) === true;
     const possible = (id: NodeId): boolean => cast.get(id) !== false;

@@ -1,7 +1,7 @@
 /** What the core does beyond the paper, where a single member's answer is enough to see it. */
 
 import { emptyBase } from "../../../src/cluster/storage/log-base.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { InvariantViolation } from "../../../src/cluster/raft/assert.ts";
 import { defaultRaftConfig, validateRaftConfig } from "../../../src/cluster/raft/config.ts";
@@ -580,7 +580,7 @@ test("an entry from before a member's return does not end its recovery", () => {
 
 // ------------------------------------------------------------------ contract
 
-test("no message makes the core throw or breaks an invariant", () => {
+test("no message makes the core throw or breaks an invariant", async () => {
   const id = fc.constantFrom("n1", "n2", "n3", "stranger");
   const small = fc.nat(6);
   const entryId = fc.record({ term: small, index: small });
@@ -641,7 +641,7 @@ test("no message makes the core throw or breaks an invariant", () => {
     fc.record({ type: fc.constant("removed"), ...head, membershipIndex: small }),
   );
   const item = fc.oneof(message, fc.constant("tick" as const), fc.constant("store" as const));
-  checkProperty("raft/raft-core", 1500, fc.array(item, { maxLength: 60 }), (script) => {
+  await checkProperty("raft/raft-core", 1500, fc.array(item, { maxLength: 60 }), (script) => {
     expect(() => runScript(newCore().core, script)).not.toThrow();
   });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decode, DecodeError, encode, type FieldReader } from "../../../src/base/lib/message-pack.ts";
 import type { Message, MessageType } from "../../../src/cluster/raft/messages.ts";
@@ -112,19 +112,19 @@ function fromArray<Value>(array: readonly unknown[], read: (fields: FieldReader)
   return decode(encode(array), "it", read);
 }
 
-test("entries, memberships and all messages come back as they were written", () => {
-  const survives = <Value>(
+test("entries, memberships and all messages come back as they were written", async () => {
+  const survives = async <Value>(
     values: fc.Arbitrary<Value>,
     toArray: (value: Value) => unknown[],
     read: (fields: FieldReader) => Value,
-  ): void => {
-    checkProperty("raft/wire", 500, values, (value) => {
+  ): Promise<void> => {
+    await checkProperty("raft/wire", 500, values, (value) => {
       expect(plain(fromArray(toArray(value), read))).toEqual(value);
     });
   };
-  survives(entry, entryToArray, readEntry);
-  survives(membership, membershipToArray, readMembership);
-  survives(message, messageToArray, readMessage);
+  await survives(entry, entryToArray, readEntry);
+  await survives(membership, membershipToArray, readMembership);
+  await survives(message, messageToArray, readMessage);
 });
 
 /** Bytes come back as Buffers. */
@@ -135,15 +135,15 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, plain(inner)]));
 }
 
-test("a message with a field too few or too many is refused", () => {
-  checkProperty("raft/wire", 100, message, (value) => {
+test("a message with a field too few or too many is refused", async () => {
+  await checkProperty("raft/wire", 100, message, (value) => {
     const array = messageToArray(value);
     expect(() => fromArray(array.slice(0, -1), readMessage)).toThrow(DecodeError);
     expect(() => fromArray([...array, 0], readMessage)).toThrow(DecodeError);
   });
 });
 
-test("a message with any field replaced is read or refused with a DecodeError", () => {
+test("a message with any field replaced is read or refused with a DecodeError", async () => {
   const junk = fc.anything({ withTypedArray: true });
   const outcomeOf = (read: () => unknown): string => {
     try {
@@ -153,7 +153,7 @@ test("a message with any field replaced is read or refused with a DecodeError", 
       return error instanceof DecodeError ? "refused" : String(error);
     }
   };
-  checkProperty("raft/wire", 2000, fc.tuple(message, fc.nat(12), junk), ([value, at, replacement]) => {
+  await checkProperty("raft/wire", 2000, fc.tuple(message, fc.nat(12), junk), ([value, at, replacement]) => {
     const array = messageToArray(value);
     array[at % array.length] = replacement;
     expect(["read", "refused"]).toContain(outcomeOf(() => fromArray(array, readMessage)));

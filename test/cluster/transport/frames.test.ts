@@ -1,6 +1,6 @@
 // Frames over a stream that may be cut anywhere.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DecodeError } from "../../../src/base/lib/message-pack.ts";
 import { decodeFrames, encodeFrame, FrameDecoder } from "../../../src/cluster/transport/wire/frames.ts";
@@ -8,18 +8,18 @@ import { checkProperty } from "../../support/property.ts";
 
 const limit = 1000;
 
-test("frames come back whole and in order, wherever the stream is cut", () => {
+test("frames come back whole and in order, wherever the stream is cut", async () => {
   const bodies = fc.array(fc.uint8Array({ maxLength: limit }), { maxLength: 10 });
-  checkProperty(
+  await checkProperty(
     "transport/frames",
     100,
-    fc.tuple(bodies, fc.infiniteStream(fc.integer({ min: 1, max: 300 }))),
+    fc.tuple(bodies, fc.iterator(fc.integer({ min: 1, max: 300 }), { minLength: Infinity })),
     ([sent, sizes]) => {
       const stream = Buffer.concat(sent.map(encodeFrame));
       const decoder = new FrameDecoder(limit);
       const received: Uint8Array[] = [];
       for (let position = 0; position < stream.byteLength;) {
-        const size = sizes.next().value;
+        const size = sizes.next().value!;
         decoder.push(stream.subarray(position, position + size), (body) =>
           received.push(Uint8Array.from(body)),
         );
@@ -31,9 +31,9 @@ test("frames come back whole and in order, wherever the stream is cut", () => {
   );
 });
 
-test("a flipped bit anywhere but in the length is noticed", () => {
+test("a flipped bit anywhere but in the length is noticed", async () => {
   const body = fc.uint8Array({ minLength: 1, maxLength: 50 });
-  checkProperty(
+  await checkProperty(
     "transport/frames",
     100,
     fc.tuple(body, fc.nat(), fc.integer({ min: 0, max: 7 })),

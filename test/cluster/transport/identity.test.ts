@@ -1,6 +1,6 @@
 // Who is let in, who is refused, and in which words.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { serverOptions } from "../../../src/cluster/transport/peer-server.ts";
 import { commonProtocol, readHandshake, handshakeHeaders } from "../../../src/cluster/transport/handshake.ts";
@@ -345,7 +345,7 @@ test("an answer without proof is not accepted, and not decoded", async () => {
   expect(await ask(n1, "n2")).toMatchObject({ kind: "broken" });
 });
 
-test("a handshake survives its headers", () => {
+test("a handshake survives its headers", async () => {
   const word = fc.stringMatching(/^[\x21-\x7e]{1,128}$/).filter((text) => text !== "-");
   const version = fc.nat({ max: 999_999 });
   const handshake = fc.record({
@@ -359,7 +359,7 @@ test("a handshake survives its headers", () => {
     commands: fc.record({ inForce: version, known: version }),
     membershipAt: fc.record({ term: version, index: version }),
   });
-  checkProperty("transport/identity", 100, handshake, (sent) => {
+  await checkProperty("transport/identity", 100, handshake, (sent) => {
     expect(readHandshake(handshakeHeaders(sent))).toEqual(sent);
   });
 });

@@ -1,6 +1,6 @@
 // The parts that can be tested without a second member.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { loggerTo } from "../../../src/base/observability/logger.ts";
 import { Authenticator } from "../../../src/cluster/transport/authenticator.ts";
@@ -47,9 +47,9 @@ function total(frames: readonly Buffer[]): number {
   return frames.reduce((sum, { byteLength }) => sum + byteLength, 0);
 }
 
-test("an outbox drops its oldest frames to stay within its bounds", () => {
+test("an outbox drops its oldest frames to stay within its bounds", async () => {
   const step = fc.record({ kind: fc.constantFrom("add", "take"), bytes: fc.integer({ min: 1, max: 60 }) });
-  checkProperty("transport/parts", 100, fc.array(step, { maxLength: 60 }), (steps) => {
+  await checkProperty("transport/parts", 100, fc.array(step, { maxLength: 60 }), (steps) => {
     const [outbox, list] = [new FrameQueue(bounds), new PlainList()];
     for (const { kind, bytes } of steps) {
       const added = Buffer.alloc(bytes);

@@ -1,6 +1,6 @@
 /** The same random requests, from two machines, to two Consul agents and to Rollcall must get the same responses. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { needs } from "../../support/needs.ts";
 import { externalNodes, machines, requests, type Request } from "./random-requests.ts";
@@ -12,7 +12,7 @@ test("random requests get the responses that Consul gives", { timeout: 3_600_000
   needs(context, "consul");
   const [consul, rollcall] = await Promise.all([startConsul(), startRollcall()]);
   const seed = Number(process.env["SEED"] ?? 1);
-  const property = fc.asyncProperty(requests, async (asked) => {
+  const property = fc.property(requests, async (asked) => {
     await Promise.all([empty(consul), empty(rollcall)]);
     for (const request of [...asked, ...everything]) {
       const [theirs, ours] = await Promise.all([responseTo(consul, request), responseTo(rollcall, request)]);

@@ -1,6 +1,6 @@
 /** Random requests to the agents of two machines, over so few names that they often meet. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export const machines = ["127.0.0.1", "127.0.0.2"] as const;
 export const externalNodes = ["db-1", "db-2"] as const;

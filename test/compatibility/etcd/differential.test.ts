@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { EtcdClient, EtcdError, type Asked } from "../../support/clients/etcd-client.ts";
 import { freePorts } from "../../support/machine/free-ports.ts";
@@ -19,7 +19,7 @@ test("random requests get the answers that etcd gives", { timeout: 3_600_000 }, 
   needs(context, "etcd");
   const [etcd, rollcall] = await Promise.all([startEtcd(), startRollcall()]);
   const seed = Number(process.env["SEED"] ?? 1);
-  const property = fc.asyncProperty(requests, async (asked) => {
+  const property = fc.property(requests, async (asked) => {
     const [theirs, ours] = await Promise.all([answersTo(etcd, asked), answersTo(rollcall, asked)]);
     expect(ours).toEqual(theirs);
   });

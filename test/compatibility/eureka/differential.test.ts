@@ -1,10 +1,10 @@
 /** The same random requests to Eureka's server and to Rollcall must get the same responses. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, type TestContext } from "vitest";
 import { idOf, postedInstance, type PostedInstance } from "../../protocols/eureka/instances.ts";
 import { freePorts } from "../../support/machine/free-ports.ts";
-import { checkAsyncProperty } from "../../support/property.ts";
+import { checkProperty } from "../../support/property.ts";
 import { ShellProcess } from "../../support/machine/shell-process.ts";
 import { waitFor } from "../../support/time/wait-for.ts";
 import { build, startServers } from "../clients.ts";
@@ -38,7 +38,7 @@ test("random requests get the responses that Eureka gives", { timeout: 3_600_000
   ]);
   let run = 0;
   const story = fc.tuple(postedInstance, fc.array(step, { maxLength: 8 }));
-  await checkAsyncProperty("eureka/differential", runs, story, async ([instance, steps]) => {
+  await checkProperty("eureka/differential", runs, story, async ([instance, steps]) => {
     run += 1;
     const [expected, found] = await Promise.all(
       [theirs, addresses[0]!].map((address) => responsesTo(address, `APP${run}`, instance, steps)),

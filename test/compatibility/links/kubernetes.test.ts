@@ -4,14 +4,14 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { linkContext, startLink } from "../../links/in-process.ts";
 import { linkGrants, startRollcall } from "../../links/move.ts";
 import { ownFields, someOf } from "../../links/round-trip.ts";
 import { serve } from "../../protocols/native/harness.ts";
-import { checkAsyncProperty } from "../../support/property.ts";
+import { checkProperty } from "../../support/property.ts";
 import { startKubernetes, type Json } from "./kube-apiserver.ts";
 
 const chart = fileURLToPath(new URL("../../../scripts/deploy/chart", import.meta.url));
@@ -167,7 +167,7 @@ test("a copy has the address, the zone and the readiness of its original, in bot
   const place = { host: fc.constantFrom("10.0.0.1", "10.0.0.2"), port: fc.constantFrom(80, 65_535) };
   const providers = someOf({ ...place, ...ownFields }, "host", "port");
 
-  await checkAsyncProperty("links/kubernetes", 20, fc.noShrink(providers), async (provider) => {
+  await checkProperty("links/kubernetes", 20, fc.noShrink(providers), async (provider) => {
     const { host, port, zone, scheme, status = "up", weight = 1 } = provider;
     const endpoints = [{ addresses: [host], zone, conditions: { ready: status === "up" && weight > 0 } }];
     await home.register("w1", { ...provider, ttlMs: 600_000 });

@@ -1,6 +1,6 @@
 /** An instance of a gRPC service, for the programs that find it through xDS. */
 
-import { createServer, type ServerHttp2Session } from "node:http2";
+import { createServer, type ServerHttp2Session, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
 import { Responder } from "../../../src/serving/listeners/grpc/framing.ts";
@@ -21,7 +21,7 @@ export async function provide(name: string, onCall?: () => void): Promise<Provid
   const server = createServer();
   const sessions = new Set<ServerHttp2Session>();
   server.on("session", (session) => sessions.add(session));
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     const responder = new Responder(stream);
     responder.send(answer.encode({ name }));
     responder.end(null);

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
 import type { JuteReader, JuteWriter } from "../../../src/base/lib/jute.ts";
 import { operations } from "../../../src/protocols/zookeeper/operations.ts";
@@ -25,7 +25,7 @@ test("random requests get the answers that ZooKeeper gives", { timeout: 3_600_00
   const ourPort = Number(addresses[0]?.split(":")[1]);
   const seed = Number(process.env["SEED"] ?? 1);
   let run = 0;
-  const property = fc.asyncProperty(requests, async (asked) => {
+  const property = fc.property(requests, async (asked) => {
     run += 1;
     const [theirs, ours] = await Promise.all(
       [theirPort, ourPort].map((port) => answersTo(port, `/run${run}`, asked)),

@@ -1,11 +1,11 @@
 /** The discovery protocol, with the requests of brpc and of kratos. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defaultConfig } from "../../../src/base/config/options.ts";
 import { gatewayRoutes } from "../../../src/member/gateways.ts";
 import { serve, type Served } from "../native/harness.ts";
-import { checkAsyncProperty } from "../../support/property.ts";
+import { checkProperty } from "../../support/property.ts";
 
 interface Discovery extends Served {
   /** As brpc sends a form: nothing is escaped. */
@@ -130,7 +130,7 @@ test("every field that a provider registers is read back unchanged", async () =>
     addrs: fc.array(address, { minLength: 1, maxLength: 3 }),
     metadata: fc.dictionary(key, fc.string({ unit: "grapheme" }), { maxKeys: 4 }),
   });
-  await checkAsyncProperty("gateways/discovery", 100, provider, async (given) => {
+  await checkProperty("gateways/discovery", 100, provider, async (given) => {
     const { addrs, metadata, status, ...names } = given;
     const query = new URLSearchParams({
       ...names,

@@ -9,7 +9,7 @@ import { aToken } from "../../guarantees/world.ts";
 import { serve, type Served } from "../native/harness.ts";
 import { register as registerCommand } from "../../support/values/commands.ts";
 import { LocalMember } from "../../support/clusters/local-member.ts";
-import { checkAsyncProperty } from "../../support/property.ts";
+import { checkProperty } from "../../support/property.ts";
 import { idOf, postedInstance, type PostedInstance } from "./instances.ts";
 
 interface Eureka extends Served {
@@ -194,7 +194,7 @@ test("every field that a client registers is read back unchanged, and an unset o
     "@enabled": String(port?.["@enabled"] ?? isEnabled),
   });
   const positive = (seconds = 0): number | null => (seconds > 0 ? seconds : null);
-  await checkAsyncProperty("gateways/eureka", 100, postedInstance, async (instance) => {
+  await checkProperty("gateways/eureka", 100, postedInstance, async (instance) => {
     const id = encodeURIComponent(idOf(instance));
     expect(await send("POST", "/apps/WEB", JSON.stringify({ instance }))).toBe(204);
     const { instance: found } = await read(`/apps/WEB/${id}`);

@@ -1,6 +1,6 @@
 /** Random instances as Eureka's clients post them: every field may be set, empty, zero, null or absent. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const word = fc.stringMatching(/^[a-z][a-z0-9-]{0,8}$/);
 const text = fc.oneof(word, fc.constantFrom("", "a b", "<&>\"'", "价格", '{"a":[1]}', "two\r\nlines"));

@@ -1,6 +1,6 @@
 /** The delta keeps the caches of Eureka's clients right, however they find an instance in them. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { finish } from "../../../src/base/lib/steps.ts";
 import { instanceJson } from "../../../src/protocols/eureka/instances.ts";
@@ -106,9 +106,9 @@ const step = fc.record({
   status,
 });
 
-test("a cache by id and a cache by address both equal the registry after each delta (long)", () => {
+test("a cache by id and a cache by address both equal the registry after each delta (long)", async () => {
   const story = fc.tuple(fc.array(step, { maxLength: 8 }), fc.array(step, { maxLength: 16 }));
-  checkProperty("eureka/recent-changes", 300, story, ([before, after]) => {
+  await checkProperty("eureka/recent-changes", 300, story, ([before, after]) => {
     const harness = new Harness();
     const take = ({ kind, id, port, vip, status }: (typeof before)[number]): void => {
       const metadata = [["rollcall.eureka.vipAddress", vip]] as const;

@@ -1,12 +1,12 @@
 /** A registry in HTTP headers, used as GeeRPC's provider and client use it. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { permanentMark } from "../../../src/base/lib/reserved.ts";
 import { gatewayRoutes } from "../../../src/member/gateways.ts";
 import { defaultConfig } from "../../../src/base/config/options.ts";
 import { serve, type Served } from "../native/harness.ts";
-import { checkAsyncProperty } from "../../support/property.ts";
+import { checkProperty } from "../../support/property.ts";
 
 const rpc = { path: "/_rpc_/registry", headers: "X-rpc" };
 const geeRpc = { path: "/_geerpc_/registry", headers: "X-Geerpc" };
@@ -106,7 +106,7 @@ test("any address is listed exactly as it was sent", async () => {
     )
     .map(([scheme, host, port]) => `${scheme}${host}:${port}`);
   let run = 0;
-  await checkAsyncProperty("gateways/header", 100, address, async (sent) => {
+  await checkProperty("gateways/header", 100, address, async (sent) => {
     run += 1;
     const service = { ...rpc, path: `${rpc.path}/service-${run}` };
     expect((await beat(served, sent, service)).status).toBe(200);

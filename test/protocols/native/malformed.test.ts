@@ -1,9 +1,9 @@
 /** Generated requests that are not valid cause no 500, no crash and no change of state. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { endpoints, pathsOf } from "../../../src/protocols/native/endpoints.ts";
-import { checkAsyncProperty } from "../../support/property.ts";
+import { checkProperty } from "../../support/property.ts";
 import { serve, type Served } from "./harness.ts";
 
 const part = fc.oneof(
@@ -138,7 +138,7 @@ test("no malformed request ends in a 500, and what is refused changes nothing (l
   const served = await serve();
   await served.register("a1");
   let refused = 0;
-  await checkAsyncProperty("http/malformed", 1_500, request, async (input) => {
+  await checkProperty("http/malformed", 1_500, request, async (input) => {
     const { registry, submitted } = served.member;
     const before = { hash: registry.stateHash(), revision: registry.revision, submitted: submitted.length };
     const reply = await send(served, input);

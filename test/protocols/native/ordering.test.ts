@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { finish } from "../../../src/base/lib/steps.ts";
 import { ordered as orderedInSteps, Rotation, type OrderInput } from "../../../src/serving/reads/ordering.ts";
@@ -33,7 +33,7 @@ const input = (changes: Partial<OrderInput>): OrderInput => ({
   ...changes,
 });
 
-test("every order returns exactly the given instances", () => {
+test("every order returns exactly the given instances", async () => {
   const list = fc.uniqueArray(
     fc.record({
       id: fc.integer({ min: 0, max: 1000 }),
@@ -45,7 +45,7 @@ test("every order returns exactly the given instances", () => {
   const order = fc.constantFrom("id", "random", "weighted", "roundRobin", "near") as fc.Arbitrary<
     OrderInput["order"]
   >;
-  checkProperty(
+  await checkProperty(
     "test/protocols/native/ordering",
     300,
     fc.tuple(list, order, fc.nat(), fc.nat()),

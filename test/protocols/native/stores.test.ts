@@ -1,6 +1,6 @@
 // /v1/keys, against what the clients of each protocol see.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { defaultConfig } from "../../../src/base/config/options.ts";
 import { storeEndpoints } from "../../../src/protocols/native/endpoints.ts";
@@ -61,11 +61,11 @@ async function setUp() {
   return { ...served, ...as(admin.name), as, zookeeper, consul, requireTokens };
 }
 
-test("any bytes are a text that gives them back", () => {
+test("any bytes are a text that gives them back", async () => {
   const parts = fc.array(
     fc.constantFrom("\\", "x", "5c", "\0", "\n", "\xff", "\xc3\xa4", "\xef\xbb\xbf", "a"),
   );
-  checkProperty("native/stores", 300, parts, (bytes) => {
+  await checkProperty("native/stores", 300, parts, (bytes) => {
     expect(keyFromText(keyAsText(bytes.join("")))).toBe(bytes.join(""));
   });
   expect(["\xc3\xa4\\n", "\xe4\0"].map(keyAsText)).toEqual(["ä\\n", "\\xe4\\x00"]);

@@ -222,6 +222,6 @@ test("a watch of a service and one of its name with a line break as a prefix sha
   });
   member.commit(register("b"));
   await delivered();
-  const ids = outputs.map((output) => String(output.read()).match(/"id":"."/g));
+  const ids = outputs.map((output) => String(output.read(output.readableLength)).match(/"id":"."/g));
   expect(ids).toEqual([null, ['"id":"a"', '"id":"b"']]);
 });

@@ -1,6 +1,6 @@
 /** Requests that a ZooKeeper client sends without waiting for the responses. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { RollcallError } from "../../../src/base/lib/errors.ts";
 import type { JuteWriter } from "../../../src/base/lib/jute.ts";
@@ -10,7 +10,7 @@ import { versionBefore } from "../../../src/state/common/versions.ts";
 import { isGrowth } from "../../../src/state/machine/command-facts.ts";
 import { serveNothing, type ServeOptions } from "../native/harness.ts";
 import { LocalMember } from "../../support/clusters/local-member.ts";
-import { checkAsyncProperty } from "../../support/property.ts";
+import { checkProperty } from "../../support/property.ts";
 import { flags, writeCreate, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 import { token } from "../nacos/serve-nacos.ts";
 
@@ -177,7 +177,7 @@ async function answerTo(client: ZooKeeperClient, { operation, write }: Request):
 }
 
 test("writes that are sent together get the responses that they get one by one, also from an older cluster (long)", async () => {
-  await checkAsyncProperty(
+  await checkProperty(
     "zookeeper-pipeline",
     60,
     fc.array(request, { minLength: 10, maxLength: 30 }),

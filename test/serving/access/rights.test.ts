@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   accessRights,
@@ -15,7 +15,7 @@ import { servicesAt } from "../../../src/serving/access/provider-keys.ts";
 import { Rights } from "../../../src/serving/access/rights.ts";
 import { checkProperty } from "../../support/property.ts";
 
-test("a token in the short form has its rights on everything, or with a limit only on those services", () => {
+test("a token in the short form has its rights on everything, or with a limit only on those services", async () => {
   const token = fc.record({
     rights: fc.subarray([...accessRights], { minLength: 1 }),
     namespace: fc.constantFrom(null, "a", "b"),
@@ -27,7 +27,7 @@ test("a token in the short form has its rights on everything, or with a limit on
     name: fc.constantFrom("w", "web-1", "db"),
   });
   const cases = fc.tuple(token, resource, fc.constantFrom("read", "write", "operate"));
-  checkProperty("serving/access/rights", 500, cases, ([given, asked, right]) => {
+  await checkProperty("serving/access/rights", 500, cases, ([given, asked, right]) => {
     const isLimited = given.namespace !== null || given.servicePrefix !== null;
     const isWithin =
       asked.kind === "services" &&
@@ -108,7 +108,7 @@ test.each([
   );
 });
 
-test("rights that include others allow everything that the others allow, and no grant is lost as redundant (long)", () => {
+test("rights that include others allow everything that the others allow, and no grant is lost as redundant (long)", async () => {
   const selector = fc
     .tuple(
       fc.constantFrom("", "a/", "rollcall.links/", "rollcall.consul/"),
@@ -124,7 +124,7 @@ test("rights that include others allow everything that the others allow, and no 
       (name) => ({ kind: "services", namespace, name }) as const,
     ),
   );
-  checkProperty("serving/access/rights", 3_000, fc.tuple(grants, grants), ([first, second]) => {
+  await checkProperty("serving/access/rights", 3_000, fc.tuple(grants, grants), ([first, second]) => {
     const [one, other] = [rightsOf(first), rightsOf(second)];
     const both = rightsOf({
       read: [...first.read, ...second.read],

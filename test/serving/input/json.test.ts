@@ -1,6 +1,6 @@
 /** The JSON reader of the gateways. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { numbersAsText, parseForeignJson } from "../../../src/serving/input/json.ts";
 
@@ -12,7 +12,7 @@ test("only the chosen numbers keep their text", () => {
   });
 });
 
-test("keeping the text of numbers accepts and refuses the same texts as JSON.parse", () => {
+test("keeping the text of numbers accepts and refuses the same texts as JSON.parse", async () => {
   const unit = fc.constantFrom("0", "1", "-", ".", "e", '"', "\\", ",", ":", " ");
   const asWritten = (_: string, value: unknown, context?: { source: string }) =>
     typeof value === "number" ? context?.source : value;
@@ -30,5 +30,5 @@ test("keeping the text of numbers accepts and refuses the same texts as JSON.par
         text,
       ).toEqual(outcome(() => JSON.parse(text, asWritten)));
   });
-  fc.assert(property, { seed: 1, numRuns: 2_000 });
+  await fc.assert(property, { seed: 1, numRuns: 2_000 });
 });

@@ -1,5 +1,5 @@
 import { PassThrough } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Core, Subscription } from "../../../src/serving/contract.ts";
 import { policies } from "../../../src/serving/policy.ts";
@@ -36,16 +36,16 @@ test("a token that leaks does not get the places that another token gives back",
   }
 });
 
-test("a pool never holds more than its limit and an eighth", () => {
+test("a pool never holds more than its limit and an eighth", async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom("a", "b", "c", null), fc.integer({ min: 1, max: 60 })), {
     size: "large",
   });
-  const holds = (asked: readonly (readonly [string | null, number])[]): boolean => {
+  const holds = (asked: readonly (readonly [string | null, number])[]): void => {
     const shares = new Shares(80);
     for (const [holder, amount] of asked) shares.take(holder, amount);
-    return shares.total <= 90;
+    expect(shares.total).toBeLessThanOrEqual(90);
   };
-  expect(fc.check(fc.property(steps, holds), { seed: 1 }).counterexample).toBeNull();
+  await fc.assert(fc.property(steps, holds), { seed: 1 });
 });
 
 test("a connection counts for its token once it has shown one, and those that show none make room", () => {

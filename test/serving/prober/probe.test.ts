@@ -1,7 +1,7 @@
 /** Probes against servers on the loopback interface. */
 
 import { createServer as createHttpServer, type RequestListener } from "node:http";
-import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { createServer as createHttpsServer } from "node:https";
 import { createServer } from "node:net";
 import { text } from "node:stream/consumers";
@@ -220,7 +220,7 @@ test("a check with TLS needs a handshake, and a valid certificate unless it says
 test("a gRPC check passes when the health service says SERVING", async () => {
   const long = "web".repeat(100);
   const server = createHttp2Server().on("sessionError", () => {});
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     stream
       .on("error", () => {})
       .on("data", (frame: Buffer) => {

@@ -1,6 +1,6 @@
 /** Random commands on few tokens, logins and quotas, for the properties of the whole state machine. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { auditActions } from "../../../src/base/lib/audit.ts";
 
 const name = fc.constantFrom("somebody", "another", "not a name");

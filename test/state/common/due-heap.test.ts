@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DueHeap } from "../../../src/state/common/due-heap.ts";
 import { checkProperty } from "../../support/property.ts";
@@ -9,8 +9,8 @@ const operation = fc.record({
   time: fc.option(fc.nat(6)),
 });
 
-test("the first slot is the one that sorting by time and slot puts first", () => {
-  checkProperty("due-heap", 300, fc.array(operation, { maxLength: 80, size: "max" }), (operations) => {
+test("the first slot is the one that sorting by time and slot puts first", async () => {
+  await checkProperty("due-heap", 300, fc.array(operation, { maxLength: 80, size: "max" }), (operations) => {
     const heap = new DueHeap((left, right) => left - right);
     const model = new Map<number, number>();
     for (const { slot, time } of operations) {

@@ -1,6 +1,6 @@
 /** Random transactions and leases over few names, so that they meet each other. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Command } from "../../../src/state/machine/commands.ts";
 import {
   keyRoots,

@@ -4,7 +4,7 @@
  * random-commands.ts adds the odd ones.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describedByKey } from "../../../src/protocols/common/keys/described-instance.ts";
 import { nacosKeyName } from "../../../src/state/keyspace/configuration-keys.ts";
 import { prefixRange, type Operation, type Put } from "../../../src/state/keyspace/model.ts";

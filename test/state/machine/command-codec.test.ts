@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { unpack } from "msgpackr";
 import { expect, test } from "vitest";
 import { DecodeError, encode } from "../../../src/base/lib/message-pack.ts";
@@ -16,8 +16,8 @@ import { anEnvelope } from "./harness.ts";
 import { entry } from "./random-commands.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
 
-test("a batch is decoded as it was encoded", () => {
-  checkProperty("machine/command-codec", 500, entry, ({ envelopes }) => {
+test("a batch is decoded as it was encoded", async () => {
+  await checkProperty("machine/command-codec", 500, entry, ({ envelopes }) => {
     const batch: CommandBatch = { version: commandVersion, envelopes };
     expect(decodeCommands(encodeCommands(batch))).toEqual(batch);
   });
@@ -82,11 +82,11 @@ test("bytes with 500,000 nested lists are refused", () => {
   expect(() => decodeCommands(deep)).toThrow(DecodeError);
 });
 
-test("a batch with one value replaced is refused, or applies without an error", () => {
+test("a batch with one value replaced is refused, or applies without an error", async () => {
   const command: fc.Arbitrary<CommandBatch> = entry.map(({ envelopes }) => ({ version: 1, envelopes }));
   const junk = fc.constantFrom(null, -1, 1e300, "", "up", [], [[]], {}, true, Number.NaN, 2 ** 53);
   const spoilt = fc.tuple(command, fc.nat(200), junk);
-  checkProperty("machine/command-codec", 1_000, spoilt, ([batch, position, value]) => {
+  await checkProperty("machine/command-codec", 1_000, spoilt, ([batch, position, value]) => {
     const decoded = decodeOrRefuse(replaceAt(unpack(encodeCommands(batch)), position, value) as unknown[]);
     const envelopes = decoded?.envelopes ?? [];
     expect(new Machine().apply({ version: 1, envelopes }, 1_000).results).toHaveLength(envelopes.length);

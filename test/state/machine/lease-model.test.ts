@@ -1,7 +1,7 @@
 // The clever state machine against one that anybody can verify by eye: a list of instances with deadlines,
 // searched from end to end.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { InstanceStatus } from "../../../src/state/registry/model.ts";
 import { aKey, deregister, register, renewOne } from "../../support/values/commands.ts";
@@ -136,8 +136,8 @@ function take(harness: Harness, one: Step): void {
   }
 }
 
-test("leases, revisions and incarnations are those of a simple model after every step", () => {
-  checkProperty("machine/lease-model", 400, fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
+test("leases, revisions and incarnations are those of a simple model after every step", async () => {
+  await checkProperty("machine/lease-model", 400, fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
     const [model, harness] = [new Model(), new Harness()];
     harness.ok({ kind: "changeHolds", change: "off" });
     for (const one of steps) {

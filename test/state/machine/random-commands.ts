@@ -3,7 +3,7 @@
  */
 
 import { declarationDefaults } from "../../../src/state/registry/declaration.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { heldCauses, holdCauses } from "../../../src/base/lib/hold-causes.ts";
 import {
   dueKinds,

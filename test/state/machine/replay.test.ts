@@ -1,6 +1,6 @@
 // The registry as a replicated state machine: equal logs make equal registries, wherever a member began.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { unpack } from "msgpackr";
 import { expect, test } from "vitest";
 import { FingerprintSum, fingerprint } from "../../../src/state/common/hash.ts";
@@ -28,8 +28,8 @@ const timeout = 60_000;
 test(
   "two members that apply the same log have the same results, events, records and hash at every step",
   { timeout },
-  () => {
-    checkProperty("machine/replay", 40, log, (entries) => {
+  async () => {
+    await checkProperty("machine/replay", 40, log, (entries) => {
       const [left, right] = [new Harness(), new Harness()];
       for (const one of entries) {
         expect(apply(left, one)).toEqual(apply(right, one));
@@ -44,30 +44,34 @@ test(
   },
 );
 
-test("records are the same whenever they are encoded, also while members are upgraded", { timeout }, () => {
-  const withUpgrade = fc.tuple(log, fc.nat(59), fc.integer({ min: 2, max: 20 }));
-  checkProperty("machine/replay", 60, withUpgrade, ([entries, upgradedAt, every]) => {
-    const [soon, late] = [new Harness(4), new Harness(4)];
-    entries.forEach((one, i) => {
-      for (const harness of [soon, late]) {
-        if (i === upgradedAt) harness.version = commandVersion;
-        apply(harness, one);
-      }
-      soon.save();
-      if (i % every !== 0) return;
-      late.save();
-      expect(late.snapshot).toEqual(soon.snapshot);
-      expect(late.registry.stateHash()).toBe(soon.registry.stateHash());
+test(
+  "records are the same whenever they are encoded, also while members are upgraded",
+  { timeout },
+  async () => {
+    const withUpgrade = fc.tuple(log, fc.nat(59), fc.integer({ min: 2, max: 20 }));
+    await checkProperty("machine/replay", 60, withUpgrade, ([entries, upgradedAt, every]) => {
+      const [soon, late] = [new Harness(4), new Harness(4)];
+      entries.forEach((one, i) => {
+        for (const harness of [soon, late]) {
+          if (i === upgradedAt) harness.version = commandVersion;
+          apply(harness, one);
+        }
+        soon.save();
+        if (i % every !== 0) return;
+        late.save();
+        expect(late.snapshot).toEqual(soon.snapshot);
+        expect(late.registry.stateHash()).toBe(soon.registry.stateHash());
+      });
     });
-  });
-});
+  },
+);
 
 test(
   "a member that is loaded from its records continues exactly like one that never stopped",
   { timeout },
-  () => {
+  async () => {
     const withRestarts = fc.tuple(log, fc.array(fc.nat(59), { maxLength: 6 }), fc.nat(59));
-    checkProperty("machine/replay", 40, withRestarts, ([entries, restarts, upgradedAt]) => {
+    await checkProperty("machine/replay", 40, withRestarts, ([entries, restarts, upgradedAt]) => {
       const from = [4, 7, commandVersion - 1][upgradedAt % 3]!;
       const [steady, restarted] = [new Harness(from), new Harness(from)];
       entries.forEach((one, i) => {
@@ -91,8 +95,8 @@ test(
   },
 );
 
-test("the state hash is the sum over all records", { timeout }, () => {
-  checkProperty("machine/replay", 30, log, (entries) => {
+test("the state hash is the sum over all records", { timeout }, async () => {
+  await checkProperty("machine/replay", 30, log, (entries) => {
     const [harness, before5] = [new Harness(), new Harness(4)];
     entries.forEach((one, i) => {
       apply(harness, one);
@@ -112,8 +116,8 @@ test("the state hash is the sum over all records", { timeout }, () => {
 test(
   "revisions have no gaps, counts are right, and the events lead from the past state to the present one",
   { timeout },
-  () => {
-    checkProperty("machine/replay", 30, log, (entries) => {
+  async () => {
+    await checkProperty("machine/replay", 30, log, (entries) => {
       const harness = new Harness();
       const mirror = new Map<string, unknown>();
       for (const one of entries) {
@@ -133,12 +137,12 @@ test(
   },
 );
 
-test("the random logs reach every kind of change", { timeout }, () => {
+test("the random logs reach every kind of change", { timeout }, async () => {
   const seen = new Map<string, number>();
   const see = (what: string): void => {
     seen.set(what, (seen.get(what) ?? 0) + 1);
   };
-  for (const entries of fc.sample(log, { seed: 1, numRuns: 400 })) {
+  for (const entries of await fc.sample(log, { seed: 1, numRuns: 400 })) {
     const harness = new Harness();
     for (const one of entries) {
       const before = harness.registry.revision;

@@ -1,7 +1,7 @@
 // A loaded state behaves like the running one: one machine runs on, and its twin is saved and loaded before every entry.
 // For a long run: SEED=$RANDOM FUZZ=100 npm run unit -- machine/twin --testTimeout 0
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { administrationLimits } from "../../../src/state/administration/commands.ts";
 import { commandVersion, isInForce } from "../../../src/state/common/versions.ts";
@@ -90,11 +90,11 @@ function lower<Limits extends object>(limits: Limits, lowered: { [Name in keyof 
   Object.assign(limits, lowered);
 }
 
-test("a machine that is loaded before every entry has the results, events and hashes of one that runs on", () => {
-  checkProperty("machine/twin", 60, life, staysEqual);
+test("a machine that is loaded before every entry has the results, events and hashes of one that runs on", async () => {
+  await checkProperty("machine/twin", 60, life, staysEqual);
 });
 
-test("the two also drop and refuse the same when every bound is reached", () => {
+test("the two also drop and refuse the same when every bound is reached", async () => {
   lower(eventLimits, { kept: 8, bytes: 5_000 });
   lower(keyspaceLimits, {
     keysPerInstance: 2,
@@ -127,5 +127,5 @@ test("the two also drop and refuse the same when every bound is reached", () => 
     removedServicesBytes: 2_850,
     checkOutputChars: 9,
   });
-  checkProperty("machine/twin", 100, life, staysEqual);
+  await checkProperty("machine/twin", 100, life, staysEqual);
 });

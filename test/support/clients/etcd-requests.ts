@@ -3,7 +3,7 @@
  * 0 stands for none.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Compare, RangeRequest, RequestOp, TxnRequest } from "../../../src/protocols/etcd/messages.ts";
 import type { Sendable } from "../../../src/serving/listeners/grpc/protobuf.ts";
 import type { Asked } from "./etcd-client.ts";

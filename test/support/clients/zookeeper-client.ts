@@ -45,7 +45,7 @@ export class ZooKeeperClient {
     this.#socket.on("error", () => {});
     // Each answer is waited for with listeners of its own.
     this.#socket.setMaxListeners(0);
-    this.#socket.on("data", (chunk) => {
+    this.#socket.on("data", (chunk: Buffer) => {
       this.#arrived = Buffer.concat([this.#arrived, chunk]);
       while (this.#arrived.length >= 4 && this.#arrived.length >= 4 + this.#arrived.readInt32BE()) {
         const end = 4 + this.#arrived.readInt32BE();

@@ -155,7 +155,7 @@ async function play(release: Release, names: readonly string[], logs: string): P
 function complaintsOfDoctor(release: Release): Promise<readonly string[]> {
   return release.plugin("run", "doctor").then(
     () => [],
-    (error: unknown) => [`${messageOf(error)}\n${(error as ExecFileException).stdout ?? ""}`],
+    (error: unknown) => [`${messageOf(error)}\n${(error as ExecFileException).stdout?.toString() ?? ""}`],
   );
 }
 

@@ -1,6 +1,6 @@
 // Seeded fuzzing of the keys of frameworks. Any key can be stored, and all consumers can read what it announces.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { changesForConsumers, readKeys } from "../../../../src/protocols/common/keys/consumer-keys.ts";
 import { describedInstance } from "../../../../src/protocols/common/keys/described-instance.ts";
@@ -45,8 +45,8 @@ const oddKey = fc.constantFrom(...Object.values(recordedKeys)).chain(({ key, val
   }),
 );
 
-test("a damaged key of a framework is an ordinary key, or it registers a valid instance (long)", () => {
-  checkProperty(file, 800, oddKey, ({ key, value }) => {
+test("a damaged key of a framework is an ordinary key, or it registers a valid instance (long)", async () => {
+  await checkProperty(file, 800, oddKey, ({ key, value }) => {
     const member = new LocalMember();
     const name = Buffer.from(key).toString("latin1");
     const instance = describedInstance(name, value);
@@ -58,12 +58,12 @@ test("a damaged key of a framework is an ordinary key, or it registers a valid i
   });
 });
 
-test("consumers of all frameworks can read an instance with any metadata", () => {
+test("consumers of all frameworks can read an instance with any metadata", async () => {
   const name = fc.constantFrom("endpoints", "weight", "protocol", "__proto__", "rollcall.environment");
   const metadata = fc.uniqueArray(fc.tuple(name, fc.string({ unit: "binary" })), {
     selector: ([key]) => key,
   });
-  checkProperty(file, 300, metadata, (pairs) => {
+  await checkProperty(file, 300, metadata, (pairs) => {
     const member = new LocalMember();
     member.commit(register("a1", { metadata: pairs }, "hello.rpc"));
     expect(() => readAsAllConsumers(member, "hello.rpc")).not.toThrow();

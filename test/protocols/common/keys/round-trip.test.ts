@@ -1,12 +1,12 @@
 // What a client writes, it reads back unchanged through the same protocol. Also seeded fuzzing of ZooKeeper's requests.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { operations } from "../../../../src/protocols/zookeeper/operations.ts";
 import { JuteReader, JuteWriter } from "../../../../src/base/lib/jute.ts";
 import { aWorld } from "../../../guarantees/world.ts";
 import { EtcdClient } from "../../../support/clients/etcd-client.ts";
-import { checkAsyncProperty, checkProperty, damaged } from "../../../support/property.ts";
+import { checkProperty, damaged } from "../../../support/property.ts";
 import { flags, writeCreate, ZooKeeperClient } from "../../../support/clients/zookeeper-client.ts";
 import { recordedKeys } from "./recorded-keys.ts";
 
@@ -23,7 +23,7 @@ test("etcd: any key, value and lease id, also those of frameworks (long)", async
   const any = fc.record({ key: fc.uint8Array({ minLength: 1 }), value: fc.uint8Array() });
   const id = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n).filter((one) => one !== 0n);
   const input = fc.tuple(fc.oneof(any, ofFramework), id, fc.integer({ min: 2, max: 9_000_000_000 }));
-  await checkAsyncProperty(file, 60, input, async ([{ key, value }, lease, ttl]) => {
+  await checkProperty(file, 60, input, async ([{ key, value }, lease, ttl]) => {
     await client.ask("leaseGrant", { id: lease, ttl });
     await client.ask("put", { key, value, lease });
     const { kvs } = await client.ask("range", { key, rangeEnd: Buffer.from([...key, 0]) });
@@ -52,7 +52,7 @@ test("ZooKeeper: any name, data or none, ACL, and kind of node", async () => {
   const identity = fc.constantFrom("world:anyone", "ip:10.0.0.0/8", "ip:::1", "digest:user:aGFzaA==");
   const acl = fc.array(fc.tuple(fc.nat(31), identity), { minLength: 1, maxLength: 3 });
   const input = fc.tuple(name, fc.option(fc.uint8Array()), acl, fc.boolean());
-  await checkAsyncProperty(file, 100, input, async ([child, data, entries, isEphemeral]) => {
+  await checkProperty(file, 100, input, async ([child, data, entries, isEphemeral]) => {
     const path = `/p/${child}`;
     await client.ask("create", (request) =>
       request
@@ -73,14 +73,14 @@ test("ZooKeeper: any name, data or none, ACL, and kind of node", async () => {
   });
 });
 
-test("jute: every field is read as it was written", () => {
+test("jute: every field is read as it was written", async () => {
   const fields = fc.tuple(
     fc.integer(),
     fc.maxSafeInteger(),
     fc.string({ unit: "binary", size: "large" }),
     fc.uint8Array(),
   );
-  checkProperty(file, 300, fields, ([int, long, text, bytes]) => {
+  await checkProperty(file, 300, fields, ([int, long, text, bytes]) => {
     const reader = new JuteReader(new JuteWriter().int(int).long(long).text(text).buffer(bytes).bytes());
     const read = [reader.int(), reader.long(), reader.text(), hex(reader.buffer()), reader.hasMore];
     expect(read).toEqual([int, BigInt(long), text, hex(bytes), false]);
@@ -120,7 +120,7 @@ test("fuzz: a damaged ZooKeeper request gets a response or ends its connection, 
       fc.tuple(fc.constant(name), damaged(fc.constant(write(new JuteWriter()).bytes()))),
     );
   // The world fails the test if the member logs an error.
-  await checkAsyncProperty(file, 400, request, async ([name, body]) => {
+  await checkProperty(file, 400, request, async ([name, body]) => {
     const asked = client.ask(name, (writer) => writer.raw(body));
     await asked.catch(async ({ message }: Error) => {
       if (["disconnected", "authFailed"].includes(message)) client = await connect();

@@ -1,6 +1,6 @@
 /** Consul's `filter`. `test/compatibility/consul/differential.test.ts` compares it with the real server's. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { filterFor } from "../../../../src/protocols/consul/filter/filter.ts";
 import { shapes } from "../../../../src/protocols/consul/filter/selectors.ts";
@@ -52,7 +52,7 @@ test("a regular expression cannot stall a member", () => {
   expect(filter({ ID: `${"a".repeat(500)}b` })).toBe(false);
 });
 
-test("fuzz: any text is refused as invalid, or gives a filter whose negation is its opposite", () => {
+test("fuzz: any text is refused as invalid, or gives a filter whose negation is its opposite", async () => {
   const valid = fc.constantFrom(...examples.map(([text]) => text));
   const words = examples.flatMap(([text]) => text.split(/(?=[ .()[\]"`])/));
   const texts = fc.oneof(
@@ -69,7 +69,7 @@ test("fuzz: any text is refused as invalid, or gives a filter whose negation is 
     }
   };
   const seen = new Set<unknown>();
-  checkProperty("test/protocols/consul/filter/filter", 2_000, texts, (text) => {
+  await checkProperty("test/protocols/consul/filter/filter", 2_000, texts, (text) => {
     const outcome = outcomeOf(text);
     seen.add(outcome);
     if (outcome === "refused" || text.trim() === "") return;

@@ -1,9 +1,9 @@
 /** What a Consul client registers, it reads back unchanged. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { commandVersion, versionBefore } from "../../../../src/state/common/versions.ts";
-import { checkAsyncProperty } from "../../../support/property.ts";
+import { checkProperty } from "../../../support/property.ts";
 import { serveConsul } from "../serve-consul.ts";
 
 const file = "test/protocols/consul/translation/round-trip";
@@ -52,7 +52,7 @@ const versions = [commandVersion, versionBefore("typedChecks")];
 test.each(versions)("a service of an agent, at command version %i", async (version) => {
   const { member, ask } = await serveConsul();
   vi.spyOn(member.registry, "commandVersion", "get").mockReturnValue(version);
-  await checkAsyncProperty(file, 30, fc.tuple(name, service, check), async ([Name, given, Check]) => {
+  await checkProperty(file, 30, fc.tuple(name, service, check), async ([Name, given, Check]) => {
     await ask("PUT", "/catalog/deregister", { Node: "127.0.0.1" });
     const registration = { ...given, Name, Check: { ...Check, TTL: "10s" } };
     expect(await ask("PUT", "/agent/service/register", registration)).toMatchObject({ status: 200 });
@@ -79,7 +79,7 @@ test.each(versions)("a node and its service in the catalog, at command version %
   const { member, ask } = await serveConsul();
   vi.spyOn(member.registry, "commandVersion", "get").mockReturnValue(version);
   const all = fc.tuple(node, pairs(text), name, service, check, text);
-  await checkAsyncProperty(file, 30, all, async ([Node, NodeMeta, Name, given, result, Output]) => {
+  await checkProperty(file, 30, all, async ([Node, NodeMeta, Name, given, result, Output]) => {
     const Service = { ...given, Service: Name };
     const Check = { ...result, Output, ServiceID: given.ID, Type: "http", Definition: { HTTP: "http://a" } };
     expect(await ask("PUT", "/catalog/register", { ...Node, NodeMeta, Service, Check })).toMatchObject({

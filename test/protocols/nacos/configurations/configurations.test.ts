@@ -1,6 +1,6 @@
 /** Configurations: what is stored, what survives a deletion, and how they are searched, imported and exported. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { strFromU8, strToU8, unzipSync, zipSync } from "fflate";
 import { expect, test } from "vitest";
 import { readMetadata } from "../../../../src/protocols/nacos/configurations/archive-metadata.ts";
@@ -16,7 +16,7 @@ import { until } from "../../native/harness.ts";
 import type { LocalMember } from "../../../support/clusters/local-member.ts";
 import type { Fields } from "../../../support/clients/nacos-client.ts";
 import { aRequest } from "../../../support/clusters/local-core.ts";
-import { checkAsyncProperty, damaged } from "../../../support/property.ts";
+import { checkProperty, damaged } from "../../../support/property.ts";
 import { serveHttp, token } from "../serve-nacos.ts";
 
 const app = "dataId=app&group=G";
@@ -39,7 +39,7 @@ async function serveConfigurations(options: Parameters<typeof serveHttp>[0] = {}
   };
   const upload = (zip: Uint8Array, query = "") => {
     const form = new FormData();
-    form.set("file", new Blob([zip]), "export.zip");
+    form.set("file", new Blob([Buffer.from(zip)]), "export.zip");
     return served.ask("POST", `cs/configs?import=true&${query}`, form);
   };
   return { ...served, publish, read, own, upload };
@@ -112,24 +112,19 @@ test("what a client publishes, it reads back unchanged (long)", async () => {
     appName: text,
     config_tags: text,
   });
-  await checkAsyncProperty(
-    "nacos-configurations",
-    60,
-    fc.tuple(input, fc.boolean()),
-    async ([given, isGrpc]) => {
-      const { dataId, group, content, config_tags: configTags, ...details } = given;
-      if (isGrpc) await client.ask("ConfigPublishRequest", { dataId, group, content, additionMap: given });
-      else await ask("POST", "cs/configs", given);
-      const query = new URLSearchParams({ dataId, group }).toString();
-      expect((await ask("GET", `cs/configs?${query}`)).text).toBe(content);
-      expect((await client.ask("ConfigQueryRequest", { dataId, group }))[1].content).toBe(content);
-      expect((await ask("GET", `cs/configs?${query}&show=all`)).json).toMatchObject({
-        content,
-        configTags,
-        ...details,
-      });
-    },
-  );
+  await checkProperty("nacos-configurations", 60, fc.tuple(input, fc.boolean()), async ([given, isGrpc]) => {
+    const { dataId, group, content, config_tags: configTags, ...details } = given;
+    if (isGrpc) await client.ask("ConfigPublishRequest", { dataId, group, content, additionMap: given });
+    else await ask("POST", "cs/configs", given);
+    const query = new URLSearchParams({ dataId, group }).toString();
+    expect((await ask("GET", `cs/configs?${query}`)).text).toBe(content);
+    expect((await client.ask("ConfigQueryRequest", { dataId, group }))[1].content).toBe(content);
+    expect((await ask("GET", `cs/configs?${query}&show=all`)).json).toMatchObject({
+      content,
+      configTags,
+      ...details,
+    });
+  });
 });
 
 test("an unescaped content in the query keeps its question mark and percent sign", async () => {
@@ -529,7 +524,7 @@ test.each([
 test("a damaged ZIP is refused, or gives only contents that were packed", async () => {
   const texts = ["limit: 20\n".repeat(20), "b"];
   const valid = zipSync({ "G/a": strToU8(texts[0]!), "G/b": strToU8(texts[1]!) }, { mtime: "2026-01-01" });
-  await checkAsyncProperty("nacos-configurations", 300, damaged(fc.constant(valid)), async (zip) => {
+  await checkProperty("nacos-configurations", 300, damaged(fc.constant(valid)), async (zip) => {
     const outcome = await inTurns(contentsOf(zip), null).catch((error: unknown) => error);
     const read = outcome instanceof RollcallError ? [] : (outcome as string[]);
     expect(read.filter((text) => !texts.includes(text))).toEqual([]);

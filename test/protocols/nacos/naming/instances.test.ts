@@ -1,12 +1,12 @@
 /** Who owns an instance of Nacos, what an update does to it, and that it is read back as it was registered. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { aWorld } from "../../../guarantees/world.ts";
 import { until } from "../../native/harness.ts";
 import type { LocalMember } from "../../../support/clusters/local-member.ts";
 import { NacosClient, type Fields } from "../../../support/clients/nacos-client.ts";
-import { checkAsyncProperty } from "../../../support/property.ts";
+import { checkProperty } from "../../../support/property.ts";
 import { serveHttp } from "../serve-nacos.ts";
 import { advanceDuring, advanceUntil, restoreClock, stopClock } from "../../../support/time/fake-clock.ts";
 
@@ -72,7 +72,7 @@ test("what a client registers, it reads back unchanged, over gRPC and over HTTP 
     via: fc.constantFrom("grpc", "v1", "v2", "v3/client"),
   });
   let run = 0;
-  await checkAsyncProperty("nacos-instances", 120, input, async ({ place, instance, instanceId, via }) => {
+  await checkProperty("nacos-instances", 120, input, async ({ place, instance, instanceId, via }) => {
     const namespaceId = `run${(run += 1)}`;
     if (via === "grpc") {
       const request = {

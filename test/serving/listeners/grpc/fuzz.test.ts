@@ -1,7 +1,7 @@
 // Seeded fuzzing of protobuf and of gRPC's framing. Bad input may be refused, and must never do more.
 
 import { PassThrough } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { txnRequest, watchRequest, type TxnRequest } from "../../../../src/protocols/etcd/messages.ts";
 import { checkTransaction, partsOf } from "../../../../src/protocols/etcd/transaction.ts";
@@ -11,7 +11,7 @@ import { withPrefix } from "../../../support/clients/grpc-frame.ts";
 import type { Message } from "../../../../src/serving/listeners/grpc/protobuf.ts";
 import { txn } from "../../../support/clients/etcd-requests.ts";
 import { LocalMember } from "../../../support/clusters/local-member.ts";
-import { checkAsyncProperty, checkProperty, damaged } from "../../../support/property.ts";
+import { checkProperty, damaged } from "../../../support/property.ts";
 
 const file = "grpc/fuzz";
 
@@ -46,9 +46,9 @@ function commit(member: LocalMember, request: TxnRequest): void {
 
 const encodedTxn = txn.map((request) => txnRequest.encode(request));
 
-test("a damaged transaction is refused, or it can be encoded again and committed", () => {
+test("a damaged transaction is refused, or it can be encoded again and committed", async () => {
   const member = new LocalMember();
-  checkProperty(file, 1_000, damaged(encodedTxn), (bytes) => {
+  await checkProperty(file, 1_000, damaged(encodedTxn), (bytes) => {
     const request = unlessRefused(() => txnRequest.decode(bytes));
     if (request === null) return;
     for (const again of sentAgain(txnRequest, request)) expect(again).toBe(asJson(txnRequest, request));
@@ -75,9 +75,9 @@ function replaced(json: unknown, position: number, value: unknown): unknown {
   return JSON.parse(JSON.stringify(json, (_, present: unknown) => (count++ === position ? value : present)));
 }
 
-test("a transaction in JSON with any value in any field is refused, or it can be committed", () => {
+test("a transaction in JSON with any value in any field is refused, or it can be committed", async () => {
   const member = new LocalMember();
-  checkProperty(file, 1_000, fc.tuple(txn, fc.nat(30), extreme), ([valid, position, value]) => {
+  await checkProperty(file, 1_000, fc.tuple(txn, fc.nat(30), extreme), ([valid, position, value]) => {
     const request = unlessRefused(() =>
       txnRequest.fromJson(replaced(txnRequest.toJson(valid), position, value)),
     );
@@ -95,9 +95,9 @@ test("a comparison with the largest 64-bit integer holds", () => {
   expect(result).toMatchObject({ succeeded: true });
 });
 
-test("random bytes are refused, or they are a request that can be encoded again", () => {
+test("random bytes are refused, or they are a request that can be encoded again", async () => {
   const valid = watchRequest.encode({ create: { key: Buffer.from("k"), filters: [0, 1], watchId: 7 } });
-  checkProperty(file, 3_000, fc.oneof(fc.uint8Array(), damaged(fc.constant(valid))), (bytes) => {
+  await checkProperty(file, 3_000, fc.oneof(fc.uint8Array(), damaged(fc.constant(valid))), (bytes) => {
     const request = unlessRefused(() => watchRequest.decode(bytes));
     if (request === null) return;
     for (const again of sentAgain(watchRequest, request)) expect(again).toBe(asJson(watchRequest, request));
@@ -121,7 +121,7 @@ async function readInPieces(bytes: Buffer, size: number): Promise<readonly strin
 
 test("damaged frames give the same messages and the same error, however they arrive", async () => {
   const frames = fc.array(fc.uint8Array()).map((messages) => Buffer.concat(messages.map(withPrefix)));
-  await checkAsyncProperty(file, 500, fc.tuple(damaged(frames), fc.nat(20)), async ([bytes, size]) => {
+  await checkProperty(file, 500, fc.tuple(damaged(frames), fc.nat(20)), async ([bytes, size]) => {
     expect(await readInPieces(bytes, size + 1)).toEqual(await readInPieces(bytes, Infinity));
   });
 });
@@ -131,7 +131,7 @@ test("a unary call takes damaged frames only if a stream would find exactly one 
     .array(fc.uint8Array(), { maxLength: 2 })
     .map((messages) => Buffer.concat(messages.map(withPrefix)));
   const sent = fc.tuple(fc.oneof(frames, damaged(frames)), fc.integer({ min: 1, max: 20 }));
-  await checkAsyncProperty(file, 500, sent, async ([bytes, size]) => {
+  await checkProperty(file, 500, sent, async ([bytes, size]) => {
     const stream = new PassThrough();
     const reading = onlyMessage(stream, 100, () => {});
     for (let start = 0; start < bytes.length; start += size)
