@@ -23,7 +23,7 @@ function runsInProduction({ scope, properties = [] }: Component): boolean {
 
 const args = ["sbom", "--sbom-format=cyclonedx", "--sbom-type=application", "--package-lock-only"];
 const all = JSON.parse(
-  execFileSync("npm", [...args, "--workspaces=false", "--include=dev", "--global=false"], {
+  execFileSync("npm", [...args, "--include=dev", "--global=false"], {
     cwd: new URL("..", import.meta.url),
     encoding: "utf8",
     maxBuffer: Infinity,

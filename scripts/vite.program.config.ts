@@ -41,7 +41,7 @@ export default defineConfig({
   build: {
     ssr: true,
     outDir: "dist/cli",
-    target: "node22",
+    target: "node26",
     // Node reads the maps only with --enable-source-maps. Stack traces then name lines of src/.
     sourcemap: true,
     rolldownOptions: {

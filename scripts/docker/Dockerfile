@@ -8,28 +8,25 @@
 #
 # Debian and not Alpine: LevelDB's prebuilt binary exists for Debian's C library on every platform.
 
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
-COPY scripts/node/package.json scripts/node/
-RUN npm ci --ignore-scripts --no-audit --no-fund --workspaces=false
+RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json ./
 COPY scripts/vite.program.config.ts scripts/vite.config.ts scripts/fill-code-cache.ts scripts/sbom.ts scripts/
 COPY scripts/lib/licences.ts scripts/lib/manual.ts scripts/lib/
 COPY src src
 RUN npm run build && node scripts/sbom.ts "$(node --print process.versions.node)" > dist/sbom.cdx.json
 
-FROM node:24-bookworm-slim AS dependencies
+FROM node:26-bookworm-slim AS dependencies
 WORKDIR /build
 COPY package.json package-lock.json ./
-COPY scripts/node/package.json scripts/node/
-# Without the workspace, which pins Node for checkouts: the image has its own.
-RUN npm ci --omit=dev --omit=optional --ignore-scripts --no-bin-links --no-audit --no-fund --workspaces=false
+RUN npm ci --omit=dev --omit=optional --ignore-scripts --no-bin-links --no-audit --no-fund
 COPY scripts/prune-libraries.ts scripts/
 COPY scripts/lib/licences.ts scripts/lib/
 RUN node scripts/prune-libraries.ts .
 
-FROM node:24-bookworm-slim AS system
+FROM node:26-bookworm-slim AS system
 # Of Node, a member needs only the program: not npm, yarn and the headers. Its licence stays in /usr/local/LICENSE.
 RUN find /usr/local/bin -mindepth 1 ! -name node -delete && \
     rm -rf /usr/local/lib/node_modules /usr/local/include /usr/local/share /opt/*

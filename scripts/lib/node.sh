@@ -1,5 +1,4 @@
-# The scripts source this file. It installs the dependencies if needed, puts Node 24 first in PATH, and sets ROOT. The
-# machine needs npm and any Node from version 20 on. Why it works like this: scripts/node/README.md.
+# The scripts source this file. It checks the machine's Node, installs the dependencies if needed, and sets ROOT.
 # Messages go to stderr, because stdout belongs to the script.
 
 ROOT="$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd -P)"
@@ -12,14 +11,6 @@ rollcall_fail() {
 # rollcall_need COMMAND: ends the script with an error if COMMAND is missing.
 rollcall_need() {
   command -v "$1" >/dev/null 2>&1 || rollcall_fail "$1 is missing on this machine. Install it and try again."
-}
-
-# rollcall_node_major NODE: the major version of a Node binary, or 0 if it does not run here.
-rollcall_node_major() {
-  local version
-  version="$("$1" --version 2>/dev/null)" || version=v0
-  version="${version#v}"
-  printf '%s' "${version%%.*}"
 }
 
 # npm writes this file last, so it is missing after an interrupted installation.
@@ -69,27 +60,9 @@ rollcall_install() {
   trap - EXIT INT TERM
 }
 
-# Prefers the pinned Node, and takes the machine's own if that one does not run here.
-rollcall_find_node() {
-  local bin="$ROOT/node_modules/.bin" binary
-  # npm 11 links the binary; npm 10 installs its package and leaves the link out.
-  for binary in "$bin/node" "$ROOT"/node_modules/node-{linux,darwin,bin-darwin}-*/bin/node; do
-    if [ -x "$binary" ] && [ "$(rollcall_node_major "$binary")" -ge 24 ]; then
-      [ "$binary" = "$bin/node" ] || ln -sf "../${binary#"$ROOT/node_modules/"}" "$bin/node"
-      export PATH="$bin:$PATH"
-      return
-    fi
-  done
-  [ "$(rollcall_node_major node)" -ge 24 ] ||
-    rollcall_fail "needs Node 24, and the pinned one does not run on this machine ($(uname -sm)). Install Node 24 or newer and try again."
-  # A pinned Node that does not run here, for example because of another C library, must not be first in PATH.
-  rm -f "$bin/node"
-  export PATH="$bin:$PATH"
-}
+rollcall_node="$(node --version 2>/dev/null)" || rollcall_fail "needs Node 26 or newer, and this machine has no Node that runs."
+rollcall_major="${rollcall_node%%.*}"
+[ "${rollcall_major#v}" -ge 26 ] || rollcall_fail "needs Node 26 or newer, and this is ${rollcall_node#v}."
 
-if ! rollcall_is_installed; then
-  command -v node >/dev/null 2>&1 || rollcall_fail "Node is missing on this machine. Install Node 20 or newer, with npm, and try again."
-  [ "$(rollcall_node_major node)" -ge 20 ] || rollcall_fail "needs Node 20 or newer, and this machine has $(node --version 2>&1). Install a newer one and try again."
-  rollcall_install
-fi
-rollcall_find_node
+rollcall_is_installed || rollcall_install
+export PATH="$ROOT/node_modules/.bin:$PATH"

@@ -52,11 +52,6 @@ export function addGlobalOptions(program: Command): void {
 export function trustCa(file: string): void {
   // Loaded only here: most commands need no TLS.
   const tls = process.getBuiltinModule("node:tls");
-  if (!("setDefaultCACertificates" in tls))
-    throw new CommandFailure(
-      exitCodes.usage,
-      `Node ${process.version} does not take a CA file while it runs. Set NODE_EXTRA_CA_CERTS=${file} instead, or use a newer Node.`,
-    );
   const what = `The CA file ${file}`;
   try {
     tls.setDefaultCACertificates([...tls.getCACertificates("default"), readPem(what, file)]);
