@@ -7,6 +7,7 @@ import { readBackup, saveBackup } from "../../src/cluster/storage/disaster/backu
 import type { TestCluster } from "../support/clusters/cluster.ts";
 import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { waitFor } from "../support/time/wait-for.ts";
+import { earlierNode } from "./releases.ts";
 
 /** `program`: undefined for today's release. */
 export function run(
@@ -14,8 +15,8 @@ export function run(
   program?: string,
   flags: Readonly<Record<string, string>> = {},
 ): void {
-  const { program: _, ...settings } = member.settings;
-  member.settings = program === undefined ? settings : { ...settings, program };
+  const { program: _, node: __, ...settings } = member.settings;
+  member.settings = program === undefined ? settings : { ...settings, program, node: earlierNode };
   member.start(flags);
 }
 

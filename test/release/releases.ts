@@ -4,11 +4,12 @@
  */
 
 import { execFile } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempDisposableSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { nodeFromNpm } from "../support/machine/node-from-npm.ts";
 import commits from "./releases.json" with { type: "json" };
 
 /** The commit of each release, oldest first. `./scripts/release` adds to them. The first three are all called 0.1.0. */
@@ -24,6 +25,9 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Not in node_modules, where Node refuses to run TypeScript. */
 const installed = join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "rollcall", "releases");
+
+/** The Node of the archives up to 1.4.0. Their members run on it, as they do for users. `unpackRelease` installs it. */
+export const earlierNode = join(installed, "node-24");
 
 export interface Release {
   readonly folder: string;
@@ -58,6 +62,7 @@ export async function unpackSources(commit: string, parent = tmpdir()): Promise<
 export async function unpackRelease(commit: string): Promise<Release> {
   const folder = join(installed, commit);
   if (!existsSync(folder)) await install(commit, folder);
+  if (!existsSync(earlierNode)) await installEarlierNode();
   return {
     folder,
     program: join(folder, "src/cli/main.ts"),
@@ -83,4 +88,9 @@ async function install(commit: string, folder: string): Promise<void> {
   } finally {
     rmSync(unfinished, { recursive: true, force: true });
   }
+}
+
+async function installEarlierNode(): Promise<void> {
+  using unfinished = mkdtempDisposableSync(join(installed, "rollcall-node-"));
+  renameSync(await nodeFromNpm("24.18.1", unfinished.path), earlierNode);
 }

@@ -15,7 +15,6 @@ export const compileCache = fileURLToPath(
 
 /** The same options as in src/cli/startup/member-process.ts, so that it does not start twice. */
 const nodeFlags = [
-  "--disable-warning=ExperimentalWarning",
   "--disable-proto=delete",
   "--disallow-code-generation-from-strings",
   "--disable-sigusr1",
@@ -34,6 +33,8 @@ export interface MemberSettings {
   readonly flags: Readonly<Record<string, string>>;
   /** Replaces the main file in `src/`. */
   readonly program?: string;
+  /** Replaces the Node that runs the tests. */
+  readonly node?: string;
   /** More environment variables. */
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -87,7 +88,7 @@ export class MemberProcess {
 
   #start(): void {
     if (this.isRunning) throw new Error(`${this.id} runs already`);
-    const { id, dataFolder, clientUrl, peerPort, flags, program, environment = {} } = this.settings;
+    const { id, dataFolder, clientUrl, peerPort, flags, program, node, environment = {} } = this.settings;
     const given = {
       id,
       data: dataFolder,
@@ -97,7 +98,7 @@ export class MemberProcess {
       ...flags,
     };
     const args = Object.entries(given).flatMap(([flag, value]) => [`--${flag}`, value]);
-    const child = spawn(process.execPath, [...nodeFlags, program ?? entryPoint, "serve", ...args], {
+    const child = spawn(node ?? process.execPath, [...nodeFlags, program ?? entryPoint, "serve", ...args], {
       stdio: ["ignore", "pipe", "pipe"],
       // The member does not inherit the environment of the tests.
       env: {

@@ -1,9 +1,9 @@
-/** Another version of Node, for tests of the oldest one that a package supports. */
+/** Another version of Node, such as the oldest one that a package supports, or that of an earlier release. */
 
+import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect } from "vitest";
 
 const run = promisify(execFile);
 
@@ -16,6 +16,6 @@ export async function nodeFromNpm(version: string, prefix: string): Promise<stri
   const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !/^npm_/i.test(key)));
   await run("npm", ["install", "--prefix", prefix, ...flags, `${name}@${version}`], { env });
   const node = join(prefix, "node_modules", name, "bin/node");
-  expect((await run(node, ["--version"])).stdout).toBe(`v${version}\n`);
+  assert.equal((await run(node, ["--version"])).stdout, `v${version}\n`);
   return node;
 }
