@@ -7,7 +7,7 @@
 import type { CodeCache } from "./startup/code-cache.ts";
 
 /** The same as `engines` in package.json. */
-const oldestNode = [22, 12] as const;
+const oldestNode = 26;
 /** The exit status that a shell reports for SIGPIPE. */
 const brokenPipe = 141;
 
@@ -15,10 +15,9 @@ async function main(): Promise<void> {
   // Node would open its debugger, in which any program on the machine can run code. Consul's operators send this signal.
   process.on("SIGUSR1", () => {});
 
-  const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
-  if (major < oldestNode[0] || (major === oldestNode[0] && minor < oldestNode[1])) {
+  if (Number.parseInt(process.versions.node) < oldestNode) {
     process.stderr.write(
-      `rollcall: needs Node ${oldestNode.join(".")} or newer, and this is ${process.versions.node}.\n`,
+      `rollcall: needs Node ${oldestNode} or newer, and this is ${process.versions.node}.\n`,
     );
     process.exit(1);
   }

@@ -4,6 +4,7 @@
  * Make one `Registry` for the whole process, share it, and close it at the end.
  */
 
+import "./lib/needed-node.ts";
 import { randomUUID } from "node:crypto";
 import { EventEmitter } from "node:events";
 import { serverUrls } from "../base/lib/server-urls.ts";

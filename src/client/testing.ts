@@ -5,6 +5,7 @@
  * It has no consensus, no leases that run out, and no validation.
  */
 
+import "./lib/needed-node.ts";
 import {
   createServer,
   type IncomingHttpHeaders,

@@ -58,7 +58,7 @@ export async function startRollcall(protocol?: ProtocolName, tokens?: Tokens): P
     command,
     link: (args) =>
       new ShellProcess(
-        `env NODE_COMPILE_CACHE=${compileCache} ${process.execPath} --disable-warning=ExperimentalWarning src/cli/main.ts link run --server ${url} ${token.join(" ")} ${args}`,
+        `env NODE_COMPILE_CACHE=${compileCache} ${process.execPath} src/cli/main.ts link run --server ${url} ${token.join(" ")} ${args}`,
       ),
     async status(name) {
       const path = `${instancesPath(linksNamespace, name)}?status=any`;

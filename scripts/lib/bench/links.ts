@@ -77,16 +77,7 @@ async function measure(
   };
   await events.next();
   const startedAt = performance.now();
-  const args = [
-    "--disable-warning=ExperimentalWarning",
-    entryPoint,
-    "link",
-    "run",
-    "old",
-    url,
-    "--server",
-    serversOf(home),
-  ];
+  const args = [entryPoint, "link", "run", "old", url, "--server", serversOf(home)];
   const link = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit"] });
   try {
     await puts(count);

@@ -164,8 +164,11 @@ export class LocalCluster {
       ...process.env,
       ROLLCALL_SERVER: this.#members.map(({ clientUrl }) => clientUrl).join(","),
     };
-    const flags = ["--disable-warning=ExperimentalWarning", program];
-    this.#demo = spawn(process.execPath, flags, { detached: true, env, stdio: ["ignore", "pipe", "pipe"] });
+    this.#demo = spawn(process.execPath, [program], {
+      detached: true,
+      env,
+      stdio: ["ignore", "pipe", "pipe"],
+    });
     this.#printLog("demo", this.#demo, "white");
   }
 

@@ -1,10 +1,8 @@
 /** How Node runs members and agents. */
 
-/** Both read bytes from the network, so they run without __proto__, eval and the debugger. */
-const guards = ["--disable-proto=delete", "--disable-sigusr1"];
 const noEval = "disallow-code-generation-from-strings";
-// Node's older reader of CommonJS packages needs eval.
-if ("merve" in process.versions) guards.push(`--${noEval}`);
+/** Both read bytes from the network, so they run without __proto__, eval and the debugger. */
+const guards = ["--disable-proto=delete", "--disable-sigusr1", `--${noEval}`];
 
 /**
  * New objects get half of the room that Node gives them: this saves memory at the same speed. With a quarter,
@@ -35,8 +33,8 @@ export const earlyOptimization = "--invocation-count-for-turbofan=1000";
 const startMs = 3_000;
 
 /**
- * Starts this program again with these settings, as the same process, unless it has them. Windows and Node before 22.15
- * cannot do that, and run it without them.
+ * Starts this program again with these settings, as the same process, unless it has them. Windows cannot do that, and
+ * runs it without them.
  *
  * V8 rejects code that was compiled with other flags, even that of Node's own modules. So the flags that it compares have
  * their defaults during the start. `afterStart` is called before they change.
@@ -57,23 +55,15 @@ export function useMemberSettings(afterStart = (): void => {}): void {
 /** An agent is mostly idle, and runs on every machine. So it trades speed for memory: `./scripts/bench agent`. */
 export function useAgentSettings(): void {
   restartWith(
-    [
-      ...guards,
-      "--max-semi-space-size=1",
-
-      "--no-opt",
-      "--no-maglev",
-      "--no-sparkplug",
-      "--v8-pool-size=1",
-    ],
+    [...guards, "--max-semi-space-size=1", "--no-opt", "--no-maglev", "--no-sparkplug", "--v8-pool-size=1"],
     {},
   );
 }
 
 function restartWith(wanted: readonly string[], variables: Readonly<Record<string, string>>): void {
   const hasThem = wanted.every((flag) => process.execArgv.includes(flag));
-  if (!hasThem && process.platform !== "win32" && "execve" in process) {
+  if (!hasThem && process.platform !== "win32") {
     const args = [process.execPath, ...wanted, ...process.execArgv, ...process.argv.slice(1)];
-    process.execve(process.execPath, args, { ...variables, ...process.env });
+    process.execve!(process.execPath, args, { ...variables, ...process.env });
   }
 }

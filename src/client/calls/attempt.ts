@@ -3,7 +3,6 @@
 import type { Balancer } from "./balancer.ts";
 import type { Cancel, Clock } from "../lib/clock.ts";
 import { causeOf, Delivery } from "./delivery.ts";
-import { eitherSignal } from "../lib/signals.ts";
 import { RegistryError } from "../errors.ts";
 import type { RequestOutcome, Target } from "./target.ts";
 import type { Instance } from "../types.ts";
@@ -124,7 +123,7 @@ export class RunningAttempt {
   async #run({ responseMs, connectMs }: Timeouts): Promise<Result> {
     const { target } = this;
     const { init } = this.#request;
-    const signal = eitherSignal(this.#stop.signal, init.signal);
+    const signal = init.signal ? AbortSignal.any([this.#stop.signal, init.signal]) : this.#stop.signal;
     this.#checkAfter(Math.min(connectMs, responseMs), responseMs);
     target.started(this.#startedAt);
     let response: Response;

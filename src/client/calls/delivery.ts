@@ -47,7 +47,7 @@ function listen(): void {
   };
   on("request:create", ({ request }) => onHop?.(request));
   on("client:sendHeaders", leave);
-  // For HTTP/2, older versions of undici report only this.
+  // For HTTP/2, the undici of an application's own dispatcher may report only this.
   on("request:bodySent", leave);
   on("request:headers", ({ request, response }) => {
     if (stages.has(request) && (response?.statusCode ?? 0) >= 200) stages.set(request, "responded");

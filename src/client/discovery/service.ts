@@ -25,7 +25,6 @@ import {
   type CalledService,
   type ServiceRequestInit,
 } from "../calls/service-calls.ts";
-import { eitherSignal } from "../lib/signals.ts";
 import { soon } from "../lib/timers.ts";
 import type { Instance, InstanceFilter } from "../types.ts";
 
@@ -310,7 +309,7 @@ export class Service extends EventEmitter<ServiceEvents> {
    * Waits for a condition that only a change of the list can make true. Resolves with false at the timeout.
    */
   #until(isMet: () => boolean, timeoutMs: number, signal: AbortSignal | undefined): Promise<boolean> {
-    const stop = eitherSignal(this.#closed.signal, signal);
+    const stop = signal ? AbortSignal.any([this.#closed.signal, signal]) : this.#closed.signal;
     return new Promise((resolve, reject) => {
       let cancel: Cancel = () => {};
       const finish = (settle: () => void): void => {

@@ -10,7 +10,6 @@ import { fullJitter } from "../../base/lib/backoff.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { RegistryError } from "../errors.ts";
 import { sleep } from "../lib/clock.ts";
-import { deferred } from "../lib/waiting.ts";
 import { watch, type Watched } from "./watch.ts";
 
 export interface WatchedList {
@@ -81,7 +80,7 @@ class SharedWatch {
   readonly #failures: { readonly stream: Stream; readonly error: unknown }[] = [];
   /** Why no member responds. Null while one does. */
   #outage: RegistryError | null = null;
-  #news = deferred<void>();
+  #news = Promise.withResolvers<void>();
   /** Aborted when the last list has left. */
   readonly #over = new AbortController();
 
@@ -97,7 +96,7 @@ class SharedWatch {
   }
 
   follow(list: WatchedList, signal: AbortSignal): Promise<Departure> {
-    const departure = deferred<Departure>();
+    const departure = Promise.withResolvers<Departure>();
     const close = (): void => leave("closed");
     const leave = (why: Departure): void => {
       if (!this.#followers.delete(follower)) return;
@@ -124,7 +123,7 @@ class SharedWatch {
     for (let failuresInRow = 0; !signal.aborted;) {
       // Also the first time, so that lists that begin together get one request.
       await this.#news.promise;
-      this.#news = deferred();
+      this.#news = Promise.withResolvers();
       for (const { stream, error } of this.#failures.splice(0)) {
         if (await this.#recover(stream, error)) continue;
         failuresInRow += 1;

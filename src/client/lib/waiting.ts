@@ -41,15 +41,3 @@ export class Deadline {
     this.#cancel();
   }
 }
-
-/** `Promise.withResolvers`, which Node 20 lacks. */
-export function deferred<Result>(): {
-  readonly promise: Promise<Result>;
-  readonly resolve: (result: Result) => void;
-  readonly reject: (error: unknown) => void;
-} {
-  let resolve: (result: Result) => void;
-  let reject: (error: unknown) => void;
-  const promise = new Promise<Result>((...settle) => ([resolve, reject] = settle));
-  return { promise, resolve: resolve!, reject: reject! };
-}

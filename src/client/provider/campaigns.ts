@@ -8,7 +8,7 @@
 
 import { setMaxListeners } from "node:events";
 import { sleep, type Clock } from "../lib/clock.ts";
-import { deferred, until } from "../lib/waiting.ts";
+import { until } from "../lib/waiting.ts";
 import type { Leadership } from "./election.ts";
 
 /** Resolves when this process leads. If its signal is aborted, it gives its claim back. */
@@ -19,7 +19,7 @@ class Suspension {
   /** Aborted when the suspension begins. */
   readonly begun = new AbortController();
   /** Resolves with what becomes of the suspended campaigns. */
-  readonly outcome = deferred<"resumed" | Error>();
+  readonly outcome = Promise.withResolvers<"resumed" | Error>();
 }
 
 /** Longer than the time after a stop in which the process ends by its signal. */

@@ -13,7 +13,7 @@ import type { Answer, Call, ClusterClient } from "../cluster/cluster-client.ts";
 import { exactInstancePath, queryString, type GivenName } from "../cluster/paths.ts";
 import { RegistryError } from "../errors.ts";
 import { sleep } from "../lib/clock.ts";
-import { deferred, until } from "../lib/waiting.ts";
+import { until } from "../lib/waiting.ts";
 import { asRegistryError, isRefusal } from "../refusals.ts";
 import type { CheckDeclaration, Instance, RegisterResponse } from "../types.ts";
 import type { Proposal, Wanted } from "./wanted.ts";
@@ -189,7 +189,7 @@ export class Reconciler {
       if (action.kind === "none") {
         if (this.#wanted.phase === "gone") return true;
         this.#endDrainWait();
-        const never = deferred().promise;
+        const never = Promise.withResolvers().promise;
         await until(this.#woken.signal, never);
         continue;
       }

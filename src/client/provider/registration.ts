@@ -17,7 +17,7 @@ import type { GivenName } from "../cluster/paths.ts";
 import { RegistryError } from "../errors.ts";
 import { endsWithin, sleep } from "../lib/clock.ts";
 import { soon } from "../lib/timers.ts";
-import { Deadline, deferred, until } from "../lib/waiting.ts";
+import { Deadline, until } from "../lib/waiting.ts";
 import { isRefusal, Trouble } from "../refusals.ts";
 import type { CallOptions, DeclarationChange, Instance, RegisterResponse } from "../types.ts";
 import { awaitConsumers, warnOfConsumers } from "./drain.ts";
@@ -85,7 +85,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   readonly #writes = new Trouble();
   readonly #renewals = new Trouble();
   /** Resolves at the next change of the state or the last error. */
-  #news = deferred<void>();
+  #news = Promise.withResolvers<void>();
   /** Set until the first registration has succeeded or failed. */
   #started: ((error?: RegistryError) => void) | undefined;
   /** The instance was just registered, and a change that came meanwhile is still to be sent. */
@@ -227,7 +227,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     if (this.#state === "registering" || this.#state === "superseded") return;
     const { cluster } = this.#parts;
     const waitMs = timeoutMs ?? cluster.timeoutMs;
-    const result = deferred<void>();
+    const result = Promise.withResolvers<void>();
     const waiter = (error?: Error): void => (error === undefined ? result.resolve() : result.reject(error));
     const giveUp = (): void => result.reject(signal?.reason);
     const cancel = cluster.clock.after(waitMs, () => result.reject(this.#lateChange(waitMs)));
@@ -319,7 +319,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
 
   #announce(): void {
     this.#news.resolve();
-    this.#news = deferred();
+    this.#news = Promise.withResolvers();
   }
 
   /** Renews at once. The response shows whether the registration still exists. */

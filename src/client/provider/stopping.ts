@@ -12,7 +12,7 @@
 import { setMaxListeners } from "node:events";
 import type { InstanceName } from "../cluster/paths.ts";
 import { sleep, type Clock } from "../lib/clock.ts";
-import { Deadline, deferred, until } from "../lib/waiting.ts";
+import { Deadline, until } from "../lib/waiting.ts";
 import { endKeepAlive, finishRequests, type ListeningServer } from "./listening-server.ts";
 import { clusterWaitMs, Timetable, type ShutdownTimes } from "./stop-timetable.ts";
 
@@ -63,7 +63,7 @@ export class Stopping {
   /** Aborted when the program no longer wants to wait for consumers. */
   readonly #skipWait = new AbortController();
   /** Resolving it starts the program's steps. */
-  readonly #requestsFinished = deferred<void>();
+  readonly #requestsFinished = Promise.withResolvers<void>();
   /** The result of each `stop` function, so that a function runs once however many calls pass it. */
   readonly #steps = new Map<ShutDownOptions["stop"], Promise<unknown>>();
   #hasProgramJoined = false;

@@ -98,10 +98,7 @@ export class EventLoopMonitor {
 /** The monitor of this process. */
 export const eventLoop = new EventLoopMonitor();
 
-/** Early Node 22 only knows the time of all threads, of which this one uses nearly all. */
-const hasThreadTime: boolean = "threadCpuUsage" in process;
-
 function threadCpuMs(): number {
-  const { user, system } = hasThreadTime ? process.threadCpuUsage() : process.cpuUsage();
+  const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;
 }

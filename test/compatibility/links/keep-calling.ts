@@ -40,7 +40,7 @@ export async function keepCalling({ cluster }: Servers, move: Move): Promise<voi
   };
   const members = cluster.members.map(({ clientUrl }) => clientUrl).join(",");
   const link = new ShellProcess(
-    `env NODE_COMPILE_CACHE=${compileCache} ${process.execPath} --disable-warning=ExperimentalWarning src/cli/main.ts link run --server ${members} --token link old ${move.link}`,
+    `env NODE_COMPILE_CACHE=${compileCache} ${process.execPath} src/cli/main.ts link run --server ${members} --token link old ${move.link}`,
   );
   const one = start("old", "provider", "provide one");
   await link.printed("in sync");

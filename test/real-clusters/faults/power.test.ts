@@ -29,7 +29,7 @@ function runAndKill(shim: string, environment: Readonly<Record<string, string>>,
     const at = (path) => require("node:path").join(${JSON.stringify(data)}, path);
     const sync = (path) => { const file = fs.openSync(at(path), "r"); fs.fsyncSync(file); fs.closeSync(file); };`;
   const end = `process.kill(process.pid, "SIGKILL");`;
-  const args = ["--disable-warning=ExperimentalWarning", "-e", `(async () => {${begin}${code}\n${end}})()`];
+  const args = ["-e", `(async () => {${begin}${code}\n${end}})()`];
   const env = { ...process.env, LD_PRELOAD: shim, ...environment };
   const { signal, stderr } = spawnSync(process.execPath, args, { env });
   expect(signal, stderr.toString()).toBe("SIGKILL");

@@ -59,7 +59,7 @@ function crashAt(point: number, kind: string, given: string): Crash {
   fs.mkdirSync(box);
   const power = new PowerSupply(box);
   const env = { ...process.env, ...power.environment(shim), POWER_SHIM_KILL_AFTER: String(point) };
-  const args = ["--disable-warning=ExperimentalWarning", history, kind, join(box, "data"), given];
+  const args = [history, kind, join(box, "data"), given];
   const { signal, status, stdout, stderr } = spawnSync(process.execPath, args, { env });
   expect(status === 0 || signal === "SIGKILL", stderr.toString()).toBe(true);
   power.cut(seededRandom(seed + point));

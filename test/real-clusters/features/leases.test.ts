@@ -66,7 +66,7 @@ async function attach(
   instances: readonly string[],
   lingerMs: number,
 ): Promise<ChildProcess> {
-  const args = ["--disable-warning=ExperimentalWarning", script, member.clientUrl, String(lingerMs)];
+  const args = [script, member.clientUrl, String(lingerMs)];
   const child = spawn(process.execPath, [...args, ...instances], { stdio: ["ignore", "pipe", "inherit"] });
   onTestFinished(() => void child.kill("SIGKILL"));
   const output = await Promise.race([once(child.stdout, "data"), once(child, "exit")]);

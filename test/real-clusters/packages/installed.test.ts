@@ -17,7 +17,7 @@ import {
 import { Agent, get } from "node:https";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
 import { fileURLToPath } from "node:url";
@@ -29,7 +29,7 @@ import { releases } from "../../release/releases.ts";
 import { certificatesFor } from "../../support/machine/certificates.ts";
 import { EtcdClient } from "../../support/clients/etcd-client.ts";
 import { freePortRun } from "../../support/machine/free-ports.ts";
-import { needs, needsCommits } from "../../support/needs.ts";
+import { needs, needsCommits, needsMounts } from "../../support/needs.ts";
 import { nodeFromNpm } from "../../support/machine/node-from-npm.ts";
 import { ShellProcess } from "../../support/machine/shell-process.ts";
 import { waitFor } from "../../support/time/wait-for.ts";
@@ -224,7 +224,7 @@ test("the built program serves an instance in every protocol", async () => {
   expect(await resolver.resolve4("db.service.consul")).toEqual(["127.0.0.7"]);
 });
 
-/** Such as "22.12". */
+/** Such as "26". */
 function neededNode(): string {
   const { engines } = JSON.parse(readFileSync(join(installed, "package.json"), "utf8")) as {
     engines: { node: string };
@@ -234,7 +234,7 @@ function neededNode(): string {
 
 /** Installs the first version that `engines` allows from npm. Resolves with the path of the program. */
 function oldestNode(): Promise<string> {
-  return nodeFromNpm(`${neededNode()}.0`, join(folder, "oldest-node"));
+  return nodeFromNpm(`${neededNode()}.0.0`, join(folder, "oldest-node"));
 }
 
 test("on the oldest supported Node a cluster and an agent run with TLS, and a member judges a client that offers its earlier session like a new one", async () => {
@@ -269,19 +269,8 @@ test("on the oldest supported Node a cluster and an agent run with TLS, and a me
   };
   await waitFor(async () => (await twice(`${at(1)}/readyz`))[0] === "200", { what: "n1 is ready" });
   const token = readFileSync(file("client.token"), "utf8").trim();
-  const access = ["--server", `https://${at(1)}`, `--token=${token}`];
-  await run("env", [
-    `NODE_EXTRA_CA_CERTS=${file("ca.crt")}`,
-    node,
-    main,
-    "anonymous",
-    "set",
-    "--read",
-    "services",
-    "--networks",
-    "127.0.0.0/8",
-    ...access,
-  ]);
+  const access = ["--server", `https://${at(1)}`, `--token=${token}`, "--ca-file", file("ca.crt")];
+  await run(node, [main, "anonymous", "set", "--read", "services", "--networks", "127.0.0.0/8", ...access]);
 
   expect(await twice(`${at(1)}/v1/services`)).toEqual(["200", "200"]);
   expect(await twice(`${at(1)}/v1/tokens`)).toEqual(["403", "403"]);
@@ -435,14 +424,39 @@ test("there are no tests, no unpacked archive and no second Node in it, and the 
   expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
 });
 
-test("a Node that is too old is told so in one sentence", async () => {
-  const old = `Object.defineProperty(process.versions, "node", { value: "20.19.0" });`;
-  writeFileSync(join(app, "old.cjs"), old);
-  const main = join(installed, "dist/cli/main.js");
-  await expect(run(process.execPath, ["--require", "./old.cjs", main, "status"])).rejects.toMatchObject({
+test("a Node that is too old is told so in one sentence, by the command and by the scripts", async () => {
+  const node = await nodeFromNpm("20.20.2", join(folder, "old-node"));
+  const sentence = `needs Node ${neededNode()} or newer, and this is 20.20.2.\n`;
+  await expect(run(node, [join(installed, "dist/cli/main.js"), "status"])).rejects.toMatchObject({
     code: 1,
-    stderr: `rollcall: needs Node ${neededNode()} or newer, and this is 20.19.0.\n`,
+    stderr: `rollcall: ${sentence}`,
   });
+  const path = `PATH=${dirname(node)}:${process.env["PATH"]}`;
+  await expect(run("env", [path, "./scripts/test"], clone)).rejects.toMatchObject({
+    code: 1,
+    stderr: `test: ${sentence}`,
+  });
+});
+
+test("on a system without libatomic, the archive names the package to install", async (context) => {
+  needsMounts(context);
+  const system = join(folder, "minimal");
+  await installArchive(system);
+  const programs = `/bin/sh $(command -v readlink)`;
+  const libraries = `$(ldd ${programs} ${system}/opt/rollcall/node/node | grep -o '/[^ ]*\\.so[^ ]*' | sort -u)`;
+  const copy = (filter: string) =>
+    run("bash", [
+      "-ec",
+      `cp --parents -L $(printf '%s\\n' ${programs} ${libraries} | grep ${filter}) ${system}`,
+    ]);
+  const askVersion = () => run("chroot", [system, "/opt/rollcall/rollcall", "--version"]);
+  await copy("-v libatomic");
+  await expect(askVersion()).rejects.toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/^rollcall: needs libatomic.so.1. Install the package libatomic1 .*\n$/),
+  });
+  await copy("libatomic");
+  expect(await askVersion()).toContain(version);
 });
 
 test("a release has its version everywhere, is tagged with what has changed, and leaves nothing uncommitted", async () => {

@@ -143,7 +143,7 @@ test("no call fails in a rolling deployment, a rolling restart of the members an
   expect(report()).toMatchObject({ failures: [], posts: orders });
 });
 
-const callsOnOldNode = `
+const calls = `
 import { createServer } from "node:http";
 import { once } from "node:events";
 import { Registry } from "@rollcall/client";
@@ -161,14 +161,26 @@ const read = async () => (await registry.service("stalling").fetch("/", { signal
 console.log(await read().catch(() => "ended"));
 process.exit(0);`;
 
-test("on Node 20, a POST leaves a silent machine, a redirected one is sent once, and a timeout signal ends a body", async (context) => {
+test("on the oldest supported Node, a POST leaves a silent machine, a redirected one is sent once, and a timeout signal ends a body", async (context) => {
   const [silent, living] = [await startSilentMachine(context), await startProvider("living")];
   const headers = { location: `http://127.0.0.1:${await freePortRun([0])}/` };
   const redirecting = await startProvider("redirecting", () => ({ status: 303, headers }));
-  const node = await nodeFromNpm("20.20.2", join(app, "old-node"));
-  writeFileSync(join(app, "calls.mjs"), callsOnOldNode);
+  const node = await nodeFromNpm("26.0.0", join(app, "oldest-node"));
+  writeFileSync(join(app, "calls.mjs"), calls);
   const ports = [silent, living, redirecting].map(({ port }) => String(port));
   const options = { cwd: app, timeout: 60_000 };
   const { stdout } = await promisify(execFile)(node, ["--expose-gc", "calls.mjs", ...ports], options);
   expect([stdout, redirecting.seen]).toEqual(["living living\nunknown\nended\n", ["POST /"]]);
 });
+
+test.for(["@rollcall/client", "@rollcall/client/testing"])(
+  "on Node 24, the import of %s fails with one sentence",
+  async (name) => {
+    const node = await nodeFromNpm("24.24.0", join(app, "old-node"));
+    for (const load of [`import("${name}")`, `Promise.try(() => require("${name}"))`]) {
+      const args = ["--eval", `${load}.catch((error) => console.log(error.message))`];
+      const { stdout } = await promisify(execFile)(node, args, { cwd: app });
+      expect(stdout).toBe("The Rollcall client needs Node 26 or newer, and this is 24.24.0.\n");
+    }
+  },
+);

@@ -11,7 +11,7 @@ const script = fileURLToPath(new URL("../../../scripts/lib/torture/main.ts", imp
 /** Resolves with everything that the run printed. */
 async function torture(kind: string, count: number): Promise<string> {
   const options = ["--count", String(count), "--seed", "1"];
-  const args = ["--disable-warning=ExperimentalWarning", script, kind, ...options];
+  const args = [script, kind, ...options];
   return new Promise((resolve) => {
     const run = execFile(process.execPath, args, (_error, stdout, stderr) => resolve(stdout + stderr));
     onTestFinished(() => void run.kill("SIGTERM"));

@@ -4,7 +4,7 @@ const loader = new URL("loader.ts", import.meta.url).href;
 
 export function planted(mutant: string): { readonly NODE_OPTIONS: string; readonly PLANTED_MUTANT: string } {
   return {
-    NODE_OPTIONS: `--disable-warning=ExperimentalWarning --import=${loader}`,
+    NODE_OPTIONS: `--import=${loader}`,
     PLANTED_MUTANT: mutant,
   };
 }

@@ -20,7 +20,7 @@ export function rollcall(
   return new Promise((resolve) => {
     const usual = { PATH: process.env["PATH"] ?? "", NODE_COMPILE_CACHE: compileCache };
     const options = { env: { ...usual, ...env }, timeout: 200_000 };
-    const argv = ["--disable-warning=ExperimentalWarning", entryPoint, ...args];
+    const argv = [entryPoint, ...args];
     const child = execFile(process.execPath, argv, options, (_error, stdout, stderr) => {
       resolve({ status: child.exitCode ?? -1, stdout, stderr });
     });

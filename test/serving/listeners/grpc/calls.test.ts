@@ -83,7 +83,7 @@ test("a watch lives through hundreds of other calls on its connection", async ()
   await expect.poll(() => core.overload.admission.inFlight).toBe(0);
 });
 
-test("the pinned Node keeps the streams of a connection where ended-calls.ts looks for them", () => {
+test("Node keeps the streams of a connection where ended-calls.ts looks for them", () => {
   const session = performServerHandshake(new PassThrough()).on("error", () => {});
   expect(stateOf(session)?.streams.size).toBe(0);
   session.destroy();
