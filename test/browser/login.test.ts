@@ -251,7 +251,7 @@ test("signing out ends the login, and the tab forgets it even if no member answe
 
 test("with anonymous grants a visitor signs in, and can read on after the login has ended", async (context) => {
   const { page, asAdmin } = await setUp(context);
-  await asAdmin("PUT", "/v1/anonymous", { grants: { read: ["services"] } });
+  await asAdmin("PUT", "/v1/anonymous", { grants: { read: ["services"] }, networks: ["127.0.0.0/8"] });
   await expectShown(page.getByText("10.0.0.1:80"));
   await click(page, "Log in");
   await signIn(page, "ada");

@@ -106,7 +106,7 @@ export async function fillWithRealData(cluster: TestCluster): Promise<void> {
       lifetimeMs: 90 * 86_400_000,
     }),
   );
-  await send("PUT", "/v1/anonymous", { grants: { read: ["services:ads-"] } });
+  await send("PUT", "/v1/anonymous", { grants: { read: ["services:ads-"] }, networks: ["127.0.0.0/8"] });
   await fetch(`${cluster.members[0]!.clientUrl}/v1/services/ads-api/instances`);
   await send("GET", "/v1/services/payment-gateway/instances");
 }

@@ -200,7 +200,10 @@ test("a token for other namespaces than default opens one of them, and keeps the
 
 test("with anonymous grants a visitor reads, logs in for more, and sees who comes without a token", async (context) => {
   const { page, url, statusOf } = await setUp(context);
-  await statusOf("admin", "PUT", "/v1/anonymous", { grants: { write: ["services"] } });
+  await statusOf("admin", "PUT", "/v1/anonymous", {
+    grants: { write: ["services"] },
+    networks: ["127.0.0.0/8"],
+  });
   await statusOf("admin", "PUT", "/v1/services/web/instances/a", {
     host: "10.0.0.1",
     port: 80,

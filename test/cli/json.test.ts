@@ -217,7 +217,7 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [["remove", "ci-old", "--file", at("tokens.json")], z.strictObject({ name: z.string() })],
   ],
   anonymous: [
-    [["set", "--read", "services"], schemas.anonymousGrants],
+    [["set", "--read", "services", "--networks", "10.0.0.0/8"], schemas.anonymousGrants],
     [["show"], schemas.anonymousGrants],
     [["close"], schemas.anonymousGrants],
   ],

@@ -79,7 +79,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   usage: [""],
   audit: [""],
   "anonymous show": [""],
-  "anonymous set": ["--rights read"],
+  "anonymous set": ["--rights read --networks 10.0.0.0/8"],
   "anonymous close": [""],
   transfer: ["n1"],
   "holds show": [""],

@@ -149,7 +149,13 @@ async function storeSamples(side: Side<LocalMember>): Promise<Made> {
     "",
     admin,
   );
-  await write("native", "PUT", "/v1/anonymous", { grants: { read: [`keys:${word}-open/`] } }, admin);
+  await write(
+    "native",
+    "PUT",
+    "/v1/anonymous",
+    { grants: { read: [`keys:${word}-open/`] }, networks: ["127.0.0.0/8"] },
+    admin,
+  );
   await write("native", "PUT", `/v1/quotas/token/${word}`, { instances: 100 }, admin);
   await write(
     "native",

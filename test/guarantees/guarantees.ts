@@ -399,7 +399,10 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     check: async (driver, protocol) => {
       const { leader } = await worldOf(driver, protocol);
       const at = leader.at(protocol, "");
-      await leader.ask("PUT", "/v1/anonymous", { grants: teamGrants(driver, "web") });
+      await leader.ask("PUT", "/v1/anonymous", {
+        grants: teamGrants(driver, "web"),
+        networks: ["127.0.0.0/8"],
+      });
       const provider = can(driver, "provide") ? await driver.provide(at, "web", 1) : commit(leader.member, 1);
       expect(await driver.list(at, "web")).toEqual([1]);
       if (provider) expect(await outcomeOf(driver, driver.provide(at, "other", 2))).toBe("denied");

@@ -21,8 +21,12 @@ export function define(anonymous: Command): void {
     .description("shows what requests without a token may do")
     .action(async () => print(show, await contextOf(show).api.get<Stored>(path)));
 
-  const set = addGrantOptions(anonymous.command("set").description("replaces the grants and the networks"))
-    .option("--networks <cidr...>", "only for clients in these networks (default: for all)", networksIn)
+  const set = addGrantOptions(anonymous.command("set").description("replaces the grants"))
+    .option(
+      "--networks <cidr...>",
+      "only for clients in these networks; needed the first time (default: the present ones)",
+      networksIn,
+    )
     .action(async ({ networks }: { readonly networks?: readonly string[] }) => {
       const grants = grantsJson(grantsOf(allowedBy(set)));
       print(set, await contextOf(set).api.write<Stored>("PUT", path, { grants, networks }));

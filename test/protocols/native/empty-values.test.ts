@@ -32,7 +32,6 @@ const mayBeEmpty = {
   "renewInstances renewals": doesNothing,
   "applyBatch operations": doesNothing,
   "logIn jwt": "The login is refused like any other without a valid JWT.",
-  "putAnonymous networks": "A read gives the empty list for all networks, and a client may write that back.",
 };
 
 test("no parameter or field takes an empty value, except those with a reason", () => {

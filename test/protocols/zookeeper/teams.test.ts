@@ -200,7 +200,7 @@ test.each([
 
 test("a login by SASL is no client without a token, and stays when the anonymous grants are closed", async () => {
   const { leader, connect, a } = await twoTeams();
-  await leader.ask("PUT", "/v1/anonymous", { grants: { read: ["services"] } });
+  await leader.ask("PUT", "/v1/anonymous", { grants: { read: ["services"] }, networks: ["127.0.0.0/8"] });
   const [fresh, continued] = [await connect(), await connect(a)];
   for (const client of [fresh, continued]) await logInBySasl(client, "a", "a");
   expect(await (await leader.ask("GET", "/v1/clients?without=token")).json()).toMatchObject({ clients: [] });

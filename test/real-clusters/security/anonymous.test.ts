@@ -8,7 +8,10 @@ test("a client of a member that does not ask for tokens yet counts as a client w
   asking.start(cluster.useTokens());
   open.start();
   await cluster.ready();
-  await cluster.request(asking, "PUT", "/v1/anonymous", { grants: { read: ["services"] } });
+  await cluster.request(asking, "PUT", "/v1/anonymous", {
+    grants: { read: ["services"] },
+    networks: ["127.0.0.0/8"],
+  });
   await fetch(`${open.clientUrl}/v1/services`);
   const listed = async () =>
     (await cluster.request<ClientList>(asking, "GET", "/v1/clients?without=token")).body;

@@ -9,13 +9,16 @@ import { serve, type ServeOptions } from "../../protocols/native/harness.ts";
 import { flags, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
 
 const asAdmin = { authorization: "Bearer admin" };
+const networks = ["127.0.0.0/8"];
 const writing = { write: ["services", "keys"] };
 
 afterEach(() => void vi.useRealTimers());
 
 async function opened(body: object = { grants: writing }, options: ServeOptions = {}) {
   const served = await serve({ tokens: [admin], ...options });
-  expect((await served.ask("PUT", "/v1/anonymous", { body, headers: asAdmin })).status).toBe(200);
+  expect(
+    (await served.ask("PUT", "/v1/anonymous", { body: { networks, ...body }, headers: asAdmin })).status,
+  ).toBe(200);
   return served;
 }
 
@@ -26,7 +29,7 @@ test.for([{ admin: ["cluster"] }, { operate: ["cluster"] }])("the grants cannot 
     400,
     expect.stringContaining("always need a token"),
   ]);
-  expect((await get("/v1/anonymous", asAdmin)).json).toEqual({ grants: writing, networks: [] });
+  expect((await get("/v1/anonymous", asAdmin)).json).toEqual({ grants: writing, networks });
 });
 
 test("without a token nobody changes the grants or the members", async () => {
@@ -39,8 +42,8 @@ test("without a token nobody changes the grants or the members", async () => {
 test.for([
   [["10.0.0.0/8", "fd00::/8"], 401],
   [["10.0.0.0/8", "127.0.0.0/8"], 201],
-] as const)("with the networks %j a client on this machine gets %i", async ([networks, status]) => {
-  const { register } = await opened({ grants: writing, networks });
+] as const)("with the networks %j a client on this machine gets %i", async ([given, status]) => {
+  const { register } = await opened({ grants: writing, networks: given });
   expect((await register("a")).status).toBe(status);
 });
 
@@ -56,8 +59,20 @@ test("a change of the grants or the networks applies to the next request", async
   expect(await statuses()).toEqual([200, 403]);
   await change({ grants: writing, networks: ["10.0.0.0/8"] });
   expect(await statuses()).toEqual([401, 401]);
-  await change({ grants: writing });
+  await change({ grants: writing, networks: ["0.0.0.0/0", "::/0"] });
   expect(await statuses()).toEqual([200, 200]);
+});
+
+test("a change of the grants keeps the networks, and the first one must name them", async () => {
+  const { ask, get } = await opened({ grants: writing, networks: ["10.0.0.0/8"] });
+  const change = (body: object) => ask("PUT", "/v1/anonymous", { body, headers: asAdmin });
+  const grants = { read: ["services"] };
+  expect((await change({ grants })).json).toEqual({ grants, networks: ["10.0.0.0/8"] });
+  expect((await change({ grants, networks: [] })).json.detail).toContain("must not be empty");
+  expect((await get("/v1/services")).status).toBe(401);
+  await ask("DELETE", "/v1/anonymous", { headers: asAdmin });
+  expect((await change({ grants })).json.detail).toContain("give 0.0.0.0/0 and ::/0");
+  expect((await get("/v1/services")).status).toBe(401);
 });
 
 test("a quota and the audit trail apply to requests without a token", async () => {
@@ -92,7 +107,7 @@ test("a starting member sends programs without a token elsewhere, and asks opera
 
 test("the grants can be set before the members ask for tokens", async () => {
   const { ask, core, register } = await serve();
-  await ask("PUT", "/v1/anonymous", { body: { grants: writing } });
+  await ask("PUT", "/v1/anonymous", { body: { grants: writing, networks } });
   core.setTokens([admin]);
   expect((await register("a")).status).toBe(201);
 });
@@ -109,7 +124,7 @@ test("Consul's facts and empty lists need no token, and a wrong token is refused
   const asConsul = ["200 {}", "200 []", "404", "403", "403"];
   expect(await Promise.all(paths.map(get))).toEqual(asConsul);
   expect(await get("catalog/services?token=wrong")).toBe("403");
-  await leader.ask("PUT", "/v1/anonymous", { grants: { read: ["services:other"] } });
+  await leader.ask("PUT", "/v1/anonymous", { grants: { read: ["services:other"] }, networks });
   expect(await get("health/service/web")).toBe("200 []");
 });
 
@@ -127,7 +142,7 @@ test("a blocking query for an empty list waits, and Spring's health indicator is
 
 test("a ZooKeeper session belongs to the token that comes first, and can be continued with a token", async () => {
   const { leader } = await aWorld(["zookeeper"], [aToken("shop", { write: ["keys:shop/"] })]);
-  await leader.ask("PUT", "/v1/anonymous", { grants: writing });
+  await leader.ask("PUT", "/v1/anonymous", { grants: writing, networks });
   const connect = (before?: ZooKeeperClient): Promise<ZooKeeperClient> => {
     const client = new ZooKeeperClient(leader.at("zookeeper").ports[0]!);
     onTestFinished(() => client.disconnect());

@@ -68,7 +68,7 @@ test("a team reads who changed the top node of its ZooKeeper tree", async () => 
 
 test("the anonymous grant to write a key does not show who else wrote it", async () => {
   const { leader } = await aWorld([]);
-  await leader.ask("PUT", "/v1/anonymous", { grants: { write: ["keys"] }, networks: [] });
+  await leader.ask("PUT", "/v1/anonymous", { grants: { write: ["keys"] }, networks: ["127.0.0.0/8"] });
   const response = await fetch(`${leader.at("native").url}/v1/audit`);
   expect(await response.text()).toContain("may not read the audit trail");
 });

@@ -5,6 +5,7 @@ import type { Json } from "../../../api/types.ts";
 import { grantsJson, typedGrants } from "../../../base/lib/access-token.ts";
 import { isNetwork, networkRule } from "../../../base/net/networks.ts";
 import type { Caller } from "../../../serving/contract.ts";
+import { invalidArgument } from "../../../serving/input/invalid.ts";
 import { listOf, strict, text } from "../../../serving/input/schema-parts.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
@@ -20,11 +21,16 @@ const network = text(administrationLimits.networkChars).refine(isNetwork, {
   error: `must be one of the ${networkRule}`,
 });
 
+const forAll = "For every address, give 0.0.0.0/0 and ::/0.";
+
 const newGrants = strict({
   grants,
   networks: listOf(network, 0, administrationLimits.anonymousNetworks)
+    .refine(({ length }) => length > 0, { error: `must not be empty. ${forAll}` })
     .optional()
-    .describe("Only clients in these networks get the grants. By default all clients do."),
+    .describe(
+      `Only clients in these networks get the grants. Without it the stored networks stay, so the first request needs it. ${forAll}`,
+    ),
 }).meta({ id: "AnonymousGrantsRequest" });
 
 export const getAnonymous: Endpoint = read({
@@ -48,8 +54,12 @@ export const putAnonymous: Endpoint = write({
     "Replace the grants of requests without a token. They cannot include `admin`, or `operate` on the cluster.",
   body: body(newGrants),
   responses,
-  handle: async ({ caller, body: given, write: submit }) => {
-    const { networks = [] } = given;
+  handle: async ({ caller, body: given, options, write: submit }) => {
+    if (given.networks === undefined)
+      await caller.read({ consistency: "linearizable", waitMs: options.timeoutMs });
+    const networks = given.networks ?? caller.view.administration.tokens.anonymous?.networks;
+    if (networks === undefined)
+      throw invalidArgument([{ pointer: "/networks", detail: `is missing, and none are stored. ${forAll}` }]);
     await submit({ kind: "setAnonymous", grants: typedGrants(given.grants), networks });
     return json(200, storedJson(caller));
   },
