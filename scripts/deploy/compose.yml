@@ -45,6 +45,8 @@ x-environment: &environment
   ROLLCALL_ZOOKEEPER_LISTEN: 0.0.0.0:2181
   ROLLCALL_XDS_LISTEN: 0.0.0.0:7443
   ROLLCALL_DNS_LISTEN: 0.0.0.0:8600
+  # DNS has no tokens. Anyone who reaches its port may look up these services.
+  ROLLCALL_DNS_READS: ${DNS_READS:-default/services}
   # For the health check, and for `rollcall` in the container.
   ROLLCALL_SERVER: https://127.0.0.1:7401
   ROLLCALL_CA_FILE: /etc/rollcall/ca.crt

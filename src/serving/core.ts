@@ -30,7 +30,7 @@ import { LoginRenewals } from "./access/login-renewals.ts";
 import { RequestCounts } from "./clients/request-counts.ts";
 import { RunningMember } from "./running-member.ts";
 import { Slot } from "./overload/slot.ts";
-import { nobody, originOf, unlimited, reader, type Credentials, type Identity } from "./access/identity.ts";
+import { nobody, originOf, unlimited, type Credentials, type Identity } from "./access/identity.ts";
 import type { Rights } from "./access/rights.ts";
 import { Tokens, cannotJudge, stillStarting } from "./access/tokens.ts";
 import { RefusalLog, notAllowed } from "./access/refusals.ts";
@@ -223,7 +223,7 @@ export class MemberCore implements ServingCore {
   withoutSecret(request: IncomingRequest): Identity {
     if (this.#tokens.isOpen) return unlimited;
     const shown = request.credentials();
-    return shown === null ? reader : this.#tokens.withoutSecret({ ...shown, token: null }, request.address);
+    return shown === null ? nobody : this.#tokens.withoutSecret({ ...shown, token: null }, request.address);
   }
 
   temporarySecret(secret: string, lifetimeMs: number): string {
@@ -237,10 +237,11 @@ export class MemberCore implements ServingCore {
   /** Null for a token that this member does not know. */
   #identityOf(request: IncomingRequest, { right }: Policy, token?: string): Identity | null {
     if (this.#refusal !== null && right !== "open") throw this.#refusal;
+    if (request.identity !== undefined) return request.identity;
     if (this.#tokens.isOpen) return unlimited;
     if (right === "open") return nobody;
     const shown = shownBy(request, token);
-    return shown === null ? reader : this.#tokens.identify(shown, request);
+    return shown === null ? nobody : this.#tokens.identify(shown, request);
   }
 
   /** Refuses a token that this member does not know. */

@@ -2,7 +2,7 @@
 
 import { RollcallError } from "../base/lib/errors.ts";
 import type { RateUsage } from "./overload/rate-limits.ts";
-import type { Credentials } from "./access/identity.ts";
+import type { Credentials, Identity } from "./access/identity.ts";
 
 /** The response or the connection. It closes when the client has its response, or has gone. */
 export interface Output {
@@ -34,8 +34,10 @@ export interface IncomingRequest {
   readonly output: Output;
   /** The connection, which tells clients at one address apart. */
   readonly socket?: object;
-  /** Called only if a token is needed. Null for a protocol without tokens, whose clients may read everything. */
+  /** Called only if a token is needed. Null for a protocol without tokens. */
   credentials(): Credentials | null;
+  /** For a protocol without tokens: what all its clients may do, whether or not the member has tokens. */
+  readonly identity?: Identity;
   /** Whether the client has given up, for a transport that knows it before `output` closes. */
   isGone?(): boolean;
   /** A datagram's address may be forged, or belong to a resolver. So datagrams have rate limits of their own. */
@@ -65,12 +67,19 @@ export interface ServedRequest extends IncomingRequest {
 }
 
 /** A query of a protocol without tokens or connections, such as DNS. Its handler may change `status`. */
-export function datagram(protocol: string, route: string, address: string, fail: ServedRequest["fail"]) {
+export function datagram(
+  protocol: string,
+  route: string,
+  address: string,
+  identity: Identity,
+  fail: ServedRequest["fail"],
+) {
   const request = {
     protocol,
     address,
     output: noOutput,
     credentials: () => null,
+    identity,
     isDatagram: true,
     route,
     method: "QUERY",
@@ -78,7 +87,7 @@ export function datagram(protocol: string, route: string, address: string, fail:
     endsWithHandler: true,
     choosesFreshness: true,
     fail: (thrown: unknown): void => {
-      request.status = thrown instanceof RollcallError ? 503 : 500;
+      request.status = !(thrown instanceof RollcallError) ? 500 : thrown.code === "forbidden" ? 403 : 503;
       fail(thrown);
     },
   };

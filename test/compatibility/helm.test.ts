@@ -26,7 +26,11 @@ test("each gateway listens in the pods, and both services forward its ports", (c
       ["template", "rollcall", `${deploy}/chart`, ...values.flatMap((one) => ["--set", one])],
       { encoding: "utf8", stdio: "pipe" },
     );
-  const made = template("gateways={consul,dns,etcd,nacos,xds,zookeeper}", "ports.etcd=12379");
+  const made = template(
+    "gateways={consul,dns,etcd,nacos,xds,zookeeper}",
+    "dnsReads=services",
+    "ports.etcd=12379",
+  );
   const documents = parseAllDocuments(made).map((document) => document.toJS());
   const numbers = [8500, 8600, 8600, 12_379, 8848, 9848, 7443, 2181];
   const services = documents.filter(
@@ -185,7 +189,7 @@ test("a load balancer does not publish DNS, which has no tokens", (context) => {
   needs(context, "helm");
   const outside = { type: "LoadBalancer", loadBalancerSourceRanges: ["10.0.0.0/8"] };
   const service = { ...outside, labels: { team: "infra" } };
-  expect(made({ service, gateways: ["consul", "dns"] }, "Service")).toMatchObject({
+  expect(made({ service, gateways: ["consul", "dns"], dnsReads: "services" }, "Service")).toMatchObject({
     metadata: { labels: service.labels },
     spec: { ...outside, ports: [{ port: 7401 }, { port: 8500 }] },
   });
@@ -292,7 +296,7 @@ test("an upgrade adds DNS with both protocols, and stops members only once their
     (await ask("GET", "/apis/apps/v1/namespaces/default/statefulsets/rollcall")).spec.replicas;
 
   upgrade("members=5");
-  upgrade("gateways={dns}", "backups.existingClaim=nfs");
+  upgrade("gateways={dns}", "dnsReads=services", "backups.existingClaim=nfs");
   const { spec } = await ask("GET", "/api/v1/namespaces/default/services/rollcall-dns");
   expect(spec.ports).toMatchObject(
     ["TCP", "UDP"].map((protocol) => ({ protocol, port: 53, targetPort: 8600 })),

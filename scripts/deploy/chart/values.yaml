@@ -24,6 +24,10 @@ secret: ""
 # The protocols to serve beside the HTTP API, such as [consul, dns]. Any of the names under `ports`.
 gateways: []
 
+# Required with the gateway dns, which has no tokens: the services that anyone who reaches it may look up.
+# Such as default/services for one namespace, or services for all.
+dnsReads: ""
+
 # The port of each gateway, in the pods and in the services. Nacos also uses its port + 1000.
 ports: { consul: 8500, dns: 8600, etcd: 2379, nacos: 8848, xds: 7443, zookeeper: 2181 }
 

@@ -11,6 +11,7 @@ import {
   nameList,
   optionalAddress,
   optionalName,
+  optionalServices,
   type Option,
 } from "./option-kinds.ts";
 
@@ -39,7 +40,7 @@ function withPort<const Name extends string, Options extends GatewayEntry["optio
   const switchedBy = `${entry.name}Listen` as const;
   const security = hasTokens
     ? "With --tls-cert-file, clients must use TLS, unless --tls-mode says otherwise. Any address other than loopback also needs --auth-tokens-file."
-    : `${entry.title} has no tokens: anyone who can reach this address can look up every service.`;
+    : `${entry.title} has no tokens, so with --auth-tokens-file it needs --${entry.name}-reads.`;
   const help = `The address for ${entry.title} clients, such as 127.0.0.1:${usual}. ${more}Off by default. ${security}`;
   const listen = { [switchedBy]: optionalAddress(help) } as Record<
     typeof switchedBy,
@@ -86,6 +87,9 @@ export const gateways = [
       name: "dns",
       title: "DNS",
       options: {
+        dnsReads: optionalServices(
+          "The services that anyone who reaches --dns-listen may look up, written as in a grant: default/services for the namespace default, services:shop- for a prefix, or services for all. Other names are refused. Required with --auth-tokens-file. Without tokens, the default is all.",
+        ),
         dnsDomains: nameList({
           fallback: ["consul", "rollcall"],
           help: "The domains of the names in DNS, as in web.service.consul.",

@@ -1,5 +1,6 @@
 /** The kinds of options: how text becomes a value, and how limits are described. */
 
+import { parseSelectors, type Grant } from "../lib/access-token.ts";
 import { hostAndPort, parseHostAndPort } from "../lib/host-and-port.ts";
 import { isName, nameRule } from "../lib/names.ts";
 import { isNetwork, networkRule } from "../net/networks.ts";
@@ -113,6 +114,15 @@ export function optionalName(help: string): Option<string | null> {
   return optional({ placeholder: "NAME", limits: nameRule, help }, (text) => {
     if (!isName(text)) throw new Error(`a name: ${nameRule}`);
     return text;
+  });
+}
+
+/** Services as the grants of a token name them. */
+export function optionalServices(help: string): Option<readonly Omit<Grant, "right">[] | null> {
+  return optional({ placeholder: "SERVICES,...", limits: "", help }, (text) => {
+    const selected = parseSelectors(text);
+    if (selected?.every(({ on }) => on === "services") === true) return selected;
+    throw new Error("services as in a grant, such as services, default/services or services:shop-");
   });
 }
 

@@ -5,7 +5,7 @@ import { gatewaysWithPort } from "./gateways.ts";
 import { flagOf, type Config } from "./options.ts";
 
 export function conflicts(config: Config): readonly string[] {
-  return [...timing(config), ...membership(config), ...tls(config), ...security(config)];
+  return [...timing(config), ...membership(config), ...tls(config), ...security(config), ...dns(config)];
 }
 
 function tls(config: Config): readonly string[] {
@@ -70,6 +70,14 @@ function security(config: Config): readonly string[] {
     );
   }
   return problems;
+}
+
+/** Also on loopback, where a resolver passes on the queries of others. */
+function dns({ dnsListen, dnsReads, authTokensFile }: Config): readonly string[] {
+  if (dnsListen === null || authTokensFile === null || dnsReads !== null) return [];
+  return [
+    "DNS has no tokens, so say what anyone who reaches --dns-listen may look up: give --dns-reads default/services for the namespace default, or --dns-reads services for all namespaces.",
+  ];
 }
 
 export function isLoopback(host: string): boolean {

@@ -13,6 +13,7 @@ import {
 } from "dns-packet";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isQuery, type Origin } from "../../base/net/dns-server.ts";
+import type { Identity } from "../../serving/access/identity.ts";
 import type { Caller, ServingCore } from "../../serving/contract.ts";
 import { policies } from "../../serving/policy.ts";
 import { datagram } from "../../serving/request.ts";
@@ -71,14 +72,21 @@ const staleMsMax = 3_600_000;
 const waitMs = 2_000;
 
 /** Null: no response, because the message is not a query, or after a bug. */
-export async function respond(message: Buffer, from: Origin, options: DnsOptions): Promise<Buffer | null> {
+export async function respond(
+  message: Buffer,
+  from: Origin,
+  reader: Identity,
+  options: DnsOptions,
+): Promise<Buffer | null> {
   if (!isQuery(message)) return null;
   const { core } = options;
   let response: Buffer | null = null;
-  const request = datagram("dns", from.transport, from.address, (thrown) => {
+  const request = datagram("dns", from.transport, from.address, reader, (thrown) => {
     if (!(thrown instanceof RollcallError)) return core.reportBug("DNS query failed", thrown);
     const question = decodePacket(message)?.questions?.find(({ name }) => isPlain(name));
-    response = encode(responseTo(message, codes.failed, question));
+    response = encode(
+      responseTo(message, thrown.code === "forbidden" ? codes.refused : codes.failed, question),
+    );
   });
   await core.serve(request, policies.discover, async (caller) => {
     response = await responseFor(caller, message, from, options);

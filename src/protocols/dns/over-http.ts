@@ -3,6 +3,7 @@
  * the response fits the datagram that the query offers.
  */
 
+import { readBase64 } from "../../base/lib/base64.ts";
 import { isQuery } from "../../base/net/dns-server.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Route } from "../../serving/listeners/http/endpoint.ts";
@@ -14,8 +15,8 @@ import { responseFor } from "./messages.ts";
 
 export function dnsRoute(domains: readonly string[], datacenter: string): Route {
   const handle = async (call: ConsulCall): Promise<HttpResponse> => {
-    const message = Buffer.from(call.query.get("dns") ?? "", "base64url");
-    if (!isQuery(message))
+    const message = readBase64(call.query.get("dns") ?? "", "loose");
+    if (message === null || !isQuery(message))
       throw invalidArgument([{ pointer: "dns", detail: "must be a DNS query in base64url" }]);
     const transport = hasFlag(call, "udp") ? "udp" : "tcp";
     const body = await responseFor(call.caller, message, { transport }, { domains, datacenter });

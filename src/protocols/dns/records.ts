@@ -6,29 +6,20 @@ import type { Caller } from "../../serving/contract.ts";
 import type { MemberFacts } from "../../serving/member.ts";
 import { ordered } from "../../serving/reads/ordering.ts";
 import { canonicalIp } from "../../base/net/ip-address.ts";
-import { nodeAsSeenBy } from "../../state/registry/data/nodes.ts";
-import {
-  effective,
-  nodesPlace,
-  statusOf,
-  type Declaration,
-  type Instance,
-} from "../../state/registry/model.ts";
-import type { RegistryView } from "../../state/registry/view.ts";
-import { factsOf } from "../consul/translation/facts.ts";
+import { effective, statusOf, type Declaration, type Instance } from "../../state/registry/model.ts";
 import { portOf, serversOf } from "../consul/members/servers.ts";
 import { regionsOf } from "../common/regions.ts";
 import { instancesNamed } from "../common/services.ts";
 import { filterInSteps, finish, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/overload/long-work.ts";
 import { AliasAddresses } from "./alias-addresses.ts";
+import { isNodeUp, mayLookUp } from "./beyond-rights.ts";
 import { domainOf, labelOfIp, meaningOf, type Meaning } from "./names.ts";
 import { hostOfRegisteredNode } from "./nodes.ts";
 import { scaleFor, type Scale } from "../../base/lib/split-scale.ts";
 import { splitOf, weightedIfUp } from "../common/split-weights.ts";
 import { versionOf } from "../../state/registry/labels.ts";
 import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
-import type { MachineView } from "../../state/machine/view.ts";
 
 /**
  * How long resolvers may keep an answer, seconds, even a negative one. Short, because nothing notifies them that an
@@ -74,7 +65,6 @@ export async function recordsFor(query: RecordQuery, hopsLeft = 3): Promise<Reco
 async function ownRecords(query: RecordQuery): Promise<Records> {
   const { question, domain, datacenter, caller, instancesMax } = query;
   const {
-    view,
     member,
     core: { random },
   } = caller;
@@ -97,7 +87,7 @@ async function ownRecords(query: RecordQuery): Promise<Records> {
       return known(hostTypes.has(type) ? hostRecords(question, [{ host, port: 0, weight: 1 }]) : []);
     }
     case "service": {
-      const { found, split } = await inTurns(findInstances(view, meaning), caller);
+      const { found, split } = await inTurns(findInstances(caller, meaning), caller);
       if (found.length === 0 && !isOfServers(meaning)) return unknownName;
       const some = part(found, instancesMax, random);
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
@@ -181,12 +171,15 @@ async function hostOfNode({ core }: Caller, name: string): Promise<string | null
 
 /** DNS does not distinguish cases, and resolvers may change them at random. */
 function* findInstances(
-  registry: MachineView,
+  caller: Caller,
   meaning: Extract<Meaning, { kind: "service" }>,
 ): Steps<{ readonly found: readonly Instance[]; readonly split: TrafficSplit }> {
+  const registry = caller.view;
   const { namespace: written, candidates } = meaning;
   const namespace = registry.serviceCount(written) > 0 ? written : written.toLowerCase();
-  for (const { service, tag } of candidates) {
+  // `v1.web` may be a service, or a tag of `web`. The query is refused only if the caller may read neither.
+  const readable = candidates.filter(({ service }) => mayLookUp(caller, namespace, service));
+  for (const { service, tag } of readable.length > 0 ? readable : candidates) {
     const wanted = tag?.toLowerCase();
     const hasTag = (instance: Instance): boolean =>
       effective(instance).tags.some((one) => one.toLowerCase() === wanted);
@@ -198,17 +191,11 @@ function* findInstances(
         statusOf(instance) === "up" &&
         (wanted === undefined || hasTag(instance)) &&
         fitsInDns(instance.declared.host) &&
-        isNodeUp(registry, instance),
+        isNodeUp(caller, instance),
     );
     if (found.length > 0) return { found, split };
   }
   return { found: [], split: [] };
-}
-
-/** False if its node is in maintenance, or has a critical check. From the rule `nodeStatus` on, its status says so. */
-function isNodeUp(registry: RegistryView, instance: Instance): boolean {
-  const node = registry.instance({ ...nodesPlace, id: factsOf(instance).node });
-  return node === null || statusOf(nodeAsSeenBy(node, instance)) === "up";
 }
 
 /** One name that is too long would make the whole response unreadable (RFC 1035, 2.3.4). */

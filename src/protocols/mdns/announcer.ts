@@ -8,6 +8,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIP, isIPv4 } from "node:net";
 import { AUTHORITATIVE_ANSWER, encode, type Answer, type DecodedPacket } from "dns-packet";
+import { readerOf } from "../../serving/access/identity.ts";
 import { givenMetadata } from "../../base/lib/reserved.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
@@ -76,7 +77,7 @@ export async function respond(
   );
   if (query?.type !== "query" || isRequested !== true || core.member === null) return [];
   let responses: readonly Buffer[] = [];
-  const request = datagram("mdns", "udp", address, (thrown) => {
+  const request = datagram("mdns", "udp", address, readerOf(null), (thrown) => {
     if (!(thrown instanceof RollcallError)) core.reportBug("mDNS query failed", thrown);
   });
   await core.serve(request, policies.discover, (caller) => {

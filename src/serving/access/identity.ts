@@ -1,6 +1,6 @@
 /** Who a client is, and what it has shown for that. */
 
-import { grantsOf, type AccessToken } from "../../base/lib/access-token.ts";
+import type { AccessToken, Grant } from "../../base/lib/access-token.ts";
 import type { Origin } from "../../state/common/shared-state.ts";
 import { Rights } from "./rights.ts";
 
@@ -41,11 +41,17 @@ export interface CallerIdentity extends Identity {
 export const unlimited: Identity = { token: null, rights: Rights.all };
 export const nobody: Identity = { token: null, rights: Rights.none };
 
-/** A client of a protocol without tokens, such as DNS. */
-export const reader: Identity = {
-  token: null,
-  rights: new Rights(grantsOf({ rights: ["read"], namespace: null, servicePrefix: null })),
-};
+/** A client of a protocol without tokens, such as DNS. It may read these services. Null: all. */
+export function readerOf(services: readonly Omit<Grant, "right">[] | null): Identity {
+  const selected = services ?? [{ on: "services", namespace: null, prefix: "" }];
+  return {
+    token: null,
+    rights: new Rights(
+      selected.map((one) => ({ ...one, right: "read" })),
+      "default",
+    ),
+  };
+}
 
 /** For the audit trail and histories. */
 export function originOf({ request, token }: Pick<Identity, "token"> & { readonly request: Origin }): Origin {

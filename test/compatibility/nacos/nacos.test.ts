@@ -114,7 +114,7 @@ test("clients of Nacos, Consul and DNS list the same instances", async (context)
   const [n1, n2, n3] = cluster.members;
   n1!.start({ ...tokens, "nacos-listen": forNacos! });
   n2!.start({ ...tokens, "consul-listen": forConsul! });
-  n3!.start({ ...tokens, "dns-listen": forDns! });
+  n3!.start({ ...tokens, "dns-listen": forDns!, "dns-reads": "services" });
   await cluster.ready();
   for (const name of ["one", "two"]) startAs("provider", `${nacos} provide ${name} ${forNacos}`);
   const consumers = [

@@ -7,6 +7,7 @@ import { connect, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { decode, encode, streamEncode, type Answer, type DecodedPacket, type Packet } from "dns-packet";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { parseSelectors } from "../../../src/base/lib/access-token.ts";
 import { DnsServer } from "../../../src/base/net/dns-server.ts";
 import { silentLogger } from "../../../src/base/observability/logger.ts";
 import { hostLookups } from "../../../src/base/net/host-lookups.ts";
@@ -31,13 +32,14 @@ interface Served {
   readonly dial: () => Socket;
 }
 
-async function serveDns(options: Partial<CoreOptions> = {}): Promise<Served> {
+async function serveDns(options: Partial<CoreOptions> = {}, reads = "services"): Promise<Served> {
   const { core, member } = localCore({ random: seededRandom(1), ...options });
   const server = await openDnsPort({
     core,
     listen: { host: "127.0.0.1", port: 0 },
     domains: defaultConfig().dnsDomains,
     datacenter: "dc1",
+    reads: parseSelectors(reads),
   });
   onTestFinished(() => server.close());
   const resolver = new Resolver();
@@ -298,4 +300,22 @@ test("a TCP client that closes its own direction gets the response, and then the
   const sent = streamEncode(query("web.service.consul"));
   const socket = connect({ ...listen, port: server.port }).end(sent, hasEnded.resolve);
   expect(Buffer.concat(await socket.toArray())).toEqual(sent);
+});
+
+test("DNS shows only the services that its option names, and refuses the others", async () => {
+  const { member, ask } = await serveDns({}, "default/services");
+  member.commit(register("a", { host: "10.0.0.5" }));
+  member.commit({ ...register("b", { host: "10.0.0.6" }), namespace: "shop" });
+  expect((await ask(query("web.service.consul", "A"))).answers).toMatchObject([{ data: "10.0.0.5" }]);
+  expect(codeOf(await ask(query("web.service.shop.ns.consul", "A")))).toBe(codes.refused);
+  expect(codeOf(await ask(query("other.service.consul", "A")))).toBe(codes.unknownName);
+});
+
+test("DNS that is limited to a prefix finds its services by a tag, and in any case", async () => {
+  const { member, ask } = await serveDns({}, "services:we");
+  member.commit(register("a", { tags: ["v1"] }));
+  member.commit({ ...register("b"), service: "db" });
+  for (const name of ["v1.web", "WEB"])
+    expect((await ask(query(`${name}.service.consul`))).answers).toHaveLength(1);
+  expect(codeOf(await ask(query("db.service.consul")))).toBe(codes.refused);
 });

@@ -156,6 +156,9 @@ spec:
             # For `rollcall` in the container.
             - { name: ROLLCALL_SERVER, value: "https://127.0.0.1:7401" }
             - { name: ROLLCALL_CA_FILE, value: /etc/rollcall/ca.crt }
+{{- if has "dns" (.Values.gateways | default list) }}
+            - { name: ROLLCALL_DNS_READS, value: {{ required "DNS has no tokens, so say what anyone who reaches it may look up: set dnsReads=default/services for the namespace default, or dnsReads=services for all namespaces." .Values.dnsReads | quote }} }
+{{- end }}
 {{- range .Values.gateways }}
             - { name: ROLLCALL_{{ upper . }}_LISTEN, value: "0.0.0.0:{{ index $.Values.ports . | int }}" }
 {{- end }}

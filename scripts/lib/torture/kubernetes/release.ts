@@ -48,7 +48,7 @@ export class Release {
     const own = [
       `image=${old?.image ?? image}`,
       `members=${this.members}`,
-      "gateways={consul,nacos,etcd,zookeeper,dns}",
+      "gateways={consul,nacos,etcd,zookeeper,dns},dnsReads=services",
       "backups.storage=1Gi",
     ];
     const source = old === undefined ? join(root, chart) : await this.#chartOf(old.name);
