@@ -20,21 +20,14 @@ export async function serveMember(given: {
   // Files that this process creates are readable by its user only.
   process.umask(0o077);
   const { flags, configPath: path } = given;
-  const read = (doubt?: (doubt: string) => void): Config =>
-    readConfig({
-      flags,
-      env: process.env,
-      file: path === null ? null : readConfigFile(path),
-      ...(doubt && { doubt }),
-    });
-  const doubts: string[] = [];
-  const config = read((doubt) => doubts.push(doubt));
+  const read = (): Config =>
+    readConfig({ flags, env: process.env, file: path === null ? null : readConfigFile(path) });
+  const config = read();
   const logger = createLogger({
     level: config.logLevel,
     format: config.logFormat,
     fields: { member: config.id },
   });
-  for (const doubt of doubts) logger.warn({ doubt }, "the config file may have a mistake");
   process.on("uncaughtExceptionMonitor", (error) => {
     logger.error({ err: error }, "crashed");
     logger.writeNow();

@@ -6,6 +6,7 @@
 import { readFile } from "node:fs/promises";
 import type { Config } from "../base/config/options.ts";
 import { readTls, readTokensFile } from "../base/config/read-file.ts";
+import type { Doubt } from "../base/config/read-tokens.ts";
 import { ConfigError } from "../base/config/start-error.ts";
 import type { AccessToken } from "../base/lib/access-token.ts";
 import type { IssuerSettings } from "../base/lib/issuer.ts";
@@ -25,7 +26,10 @@ export interface Credentials {
 /** Throws a ConfigError when a file cannot be used. */
 export function readCredentials(config: Config, logger: Logger): Credentials {
   const { authTokensFile } = config;
-  const doubt = (text: string): void => logger.warn({ doubt: text }, "the token file may have a mistake");
+  const doubt: Doubt = (text, kind) => {
+    if (kind === undefined) throw new ConfigError([`The token file ${text}`]);
+    logger.warn({ doubt: text }, "the token file may have a mistake");
+  };
   return {
     ...(authTokensFile === null ? { tokens: null, issuers: [] } : readTokensFile(authTokensFile, doubt)),
     tls: readTls(config.tlsCertFile, config.tlsKeyFile, config.tlsCaFile),

@@ -6,10 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
+import { readCredentials } from "../../src/member/credentials.ts";
 import { makeCertificates } from "../../src/cli/access/certificates.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { Member } from "../../src/member/member.ts";
-import { loggerTo } from "../../src/base/observability/logger.ts";
+import { loggerTo, silentLogger } from "../../src/base/observability/logger.ts";
 import { certificatesFor } from "../support/machine/certificates.ts";
 import { waitFor } from "../support/time/wait-for.ts";
 
@@ -133,4 +134,16 @@ test("a new CA has another name than the one that it replaces", () => {
     return new X509Certificate(readFileSync(join(folder, "ca.crt"))).subject;
   };
   expect(newCaName()).not.toBe(newCaName());
+});
+
+test("a token file is refused if a part of it would be dropped, but not for the grants of a removed token", () => {
+  const authTokensFile = certificatesFor().file("tokens.json");
+  const read = (more: string) => {
+    const token = { name: "a", sha256: "0".repeat(64), grants: { read: ["services"] } };
+    writeFileSync(authTokensFile, `{${more}, "tokens": [${JSON.stringify(token)}]}`);
+    return readCredentials({ ...defaultConfig(), authTokensFile }, silentLogger).tokens;
+  };
+  for (const more of ['"tokens": []', '"revoked": ["a"]', '"grants": {"a": {"read": ["keys"]}}'])
+    expect(() => read(more)).toThrow("in line 1");
+  expect(read('"grants": {"gone": {"read": ["keys"]}}')).toHaveLength(1);
 });

@@ -13,8 +13,6 @@ export interface ConfigSources {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The config file; null for none. */
   readonly file: { readonly path: string; readonly text: string } | null;
-  /** Receives a warning for each likely mistake in the file. */
-  readonly doubt?: (doubt: string) => void;
 }
 
 /** The text of an option, and where it was set, for messages. */
@@ -90,11 +88,11 @@ function fromEnvironment(env: ConfigSources["env"], problems: string[]): Readonl
   return given;
 }
 
-function fromFile({ file, doubt }: ConfigSources, problems: string[]): ReadonlyMap<OptionName, OptionText> {
+function fromFile({ file }: ConfigSources, problems: string[]): ReadonlyMap<OptionName, OptionText> {
   const given = new Map<OptionName, OptionText>();
   if (file === null) return given;
   const { content, lineOf, doubts } = parseFile(file);
-  for (const one of doubts) doubt?.(`${file.path} ${one}`);
+  for (const one of doubts) problems.push(`The config file ${file.path} has an error ${one}.`);
   for (const [key, value] of Object.entries(content)) {
     const place = `"${key}" in line ${lineOf(key)} of ${file.path}`;
     const name = optionNames.find((one) => one === key);

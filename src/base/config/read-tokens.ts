@@ -19,8 +19,9 @@ const fields = ["name", "sha256", "rights", "namespace", "servicePrefix", "grant
 type TokenFields = Partial<Record<(typeof fields)[number], unknown>>;
 
 /**
- * Receives a warning for each likely mistake. `ignored`: the entry has no effect, so removing it changes no token.
- * `issuer`: it is in `issuers`, which a change of the tokens keeps as it is.
+ * Receives each likely mistake. Without a kind, a part of the file would be dropped, so the reader must refuse the file.
+ * `ignored`: grants of a token that is gone, which must not delay its removal. `issuer`: it is in `issuers`, which a change
+ * of the tokens keeps as it is.
  */
 export type Doubt = (warning: string, kind?: "ignored" | "issuer") => void;
 
@@ -78,20 +79,22 @@ function listIn(
     };
     const grantsByName = new Map<unknown, unknown>(Object.entries(grants ?? {}));
     if (Array.isArray(tokens) && tokens.length > 0 && tokens.every(isRecord)) {
-      const ignored = Object.keys(grants ?? {}).flatMap((name) => {
+      const [mistakes, ignored] = [[...doubts], [] as string[]];
+      for (const name of Object.keys(grants ?? {})) {
         const owner = tokens.find((one) => one.name === name);
-        if (owner !== undefined && owner.grants === undefined) return [];
-        const why = owner === undefined ? "no token has this name" : "that token has grants of its own";
-        return `in line ${lineOf("grants", name)}: the grants of ${JSON.stringify(name)} are ignored, because ${why}`;
-      });
+        const these = `in line ${lineOf("grants", name)}: the grants of ${JSON.stringify(name)}`;
+        if (owner === undefined) ignored.push(`${these} are ignored, because no token has this name`);
+        else if (owner.grants !== undefined)
+          mistakes.push(`${these} must be moved into that token, because it has grants of its own`);
+      }
       // A text may be a comment, or the address of a schema.
       for (const [name, given] of Object.entries(others))
         if (typeof given === "object" && name !== "issuers")
-          ignored.push(
-            `in line ${lineOf(name)}: ${JSON.stringify(name)} is ignored, because the file has only tokens, grants and issuers`,
+          mistakes.push(
+            `in line ${lineOf(name)}: ${JSON.stringify(name)} must be removed, because the file has only tokens, grants and issuers`,
           );
       const list = tokens.map((one) => ({ grants: grantsByName.get(one.name), ...one }));
-      return { list, lineOf, doubts, ignored };
+      return { list, lineOf, doubts: mistakes, ignored };
     }
     problems.push('it must have the form {"tokens": [{...}, ...]}, with at least one token');
   } catch (error) {

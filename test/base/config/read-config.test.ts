@@ -62,6 +62,7 @@ const texts: Partial<Record<OptionName, string>> = {
   nacosListen: "127.0.0.1:8848",
   xdsListen: "127.0.0.1:7443",
   dnsListen: "127.0.0.1:8600",
+  dnsReads: "default/services",
   dnsDomains: "example.com",
   mdnsService: "web",
   logLevel: "warn",
@@ -263,20 +264,21 @@ test("with TLS, addresses begin with https://, and the peer port needs no secret
   });
 });
 
+test("with tokens, DNS needs an option that says what it may read", () => {
+  const flags = { ...minimal, authTokensFile: "tokens.json", dnsListen: "127.0.0.1:8600" };
+  expect(() => read({ flags })).toThrow("give --dns-reads default/services");
+  expect(() => read({ flags: { ...flags, dnsReads: "keys" } })).toThrow(
+    "--dns-reads must be services as in a grant",
+  );
+  expect(read({ flags: { ...flags, dnsReads: "a/services,services:b-" } }).dnsReads).toHaveLength(2);
+});
+
 test("for trials, --insecure yes opens the ports to everybody", () => {
   const open = { ...minimal, listen: "0.0.0.0:7401", peerListen: "10.0.0.1:7501" };
   expect(read({ flags: { ...open, insecure: "yes" } }).listen.host).toBe("0.0.0.0");
 });
 
-test("an option that the file has twice does not stop a member: the last one counts, and the log says so", () => {
-  const doubts: string[] = [];
-  const text = '{"electionMs": 3001,\n"electionMs": 3002}';
-  const config = readConfig({
-    flags: minimal,
-    env: {},
-    file: { path: "rollcall.json", text },
-    doubt: (doubt) => doubts.push(doubt),
-  });
-  expect(config.electionMs).toBe(3002);
-  expect(doubts).toEqual(['rollcall.json in line 1: "electionMs" is repeated further down']);
+test("an option that the file has twice is refused, because one of its values would be dropped", () => {
+  const file = '{"electionMs": 3001,\n"electionMs": 3002}';
+  expect(() => read({ flags: minimal, file })).toThrow('in line 1: "electionMs" is repeated further down');
 });

@@ -60,7 +60,7 @@ test.each(wrong)(
   },
 );
 
-test("a list that was written as one grant stays one grant, with a warning", () => {
+test("a list that was written as one grant is named as a mistake", () => {
   const doubts: string[] = [];
   const text = JSON.stringify({ tokens: [{ name: "a", sha256, grants: { write: ["services:a-, keys"] } }] });
   const [token] = readTokens({ path: "tokens.json", text, doubt: (one) => doubts.push(one) });
@@ -78,8 +78,8 @@ test("grants beside the list that reach no token are named with their line", () 
   const [token] = readTokens({ path: "t.json", text, doubt: (one) => doubts.push(one) });
   expect(token?.grants).toMatchObject([{ on: "services" }]);
   expect(doubts).toEqual([
-    't.json in line 2: the grants of "a" are ignored, because that token has grants of its own',
+    't.json in line 2: the grants of "a" must be moved into that token, because it has grants of its own',
+    't.json in line 4: "grant" must be removed, because the file has only tokens, grants and issuers',
     't.json in line 3: the grants of "b" are ignored, because no token has this name',
-    't.json in line 4: "grant" is ignored, because the file has only tokens, grants and issuers',
   ]);
 });

@@ -62,7 +62,7 @@ const address = { host: "127.9.9.9", port: 1, ttlMs: 600_000 };
 
 export async function httpCases(ports: Ports): Promise<Case[]> {
   const flags = { id: "n1", data: "unused", members: "n1=http://127.0.0.1:1" };
-  const config = readConfig({ flags, env: {}, file: null, doubt: () => {} });
+  const config = readConfig({ flags, env: {}, file: null });
   const protocols: Readonly<Record<string, Protocol>> = {
     native: native(ports.http),
     gateways: { ...atOwnPort(ports.http), routes: await gatewayRoutes(config) },
