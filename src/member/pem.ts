@@ -16,12 +16,21 @@ export function certificatesIn(pem: string | null | undefined): readonly X509Cer
 }
 
 /**
- * The CAs that are being replaced: those below a line `# previous`. A second CA alone does not say so, because a file may
- * have several for good.
+ * The CAs that are being replaced: those below a line `# previous`, and the intermediate CAs that depend on them. A second
+ * CA alone does not say so, because a file may have several for good.
  */
 export function previousCasIn(pem: string | null | undefined): readonly X509Certificate[] {
   const at = pem?.search(/^# previous\s*$/m) ?? -1;
-  return at === -1 ? [] : certificatesIn(pem!.slice(at));
+  if (at === -1) return [];
+  const [above, below] = [certificatesIn(pem!.slice(0, at)), certificatesIn(pem!.slice(at))];
+  const isRoot = (ca: X509Certificate): boolean =>
+    isSignedBy(ca, ca) || ![...above, ...below].some((other) => isSignedBy(ca, other));
+  const staying = new Set(above.filter(isRoot));
+  // The loop also visits what it adds. A cross-signed copy of a CA has its name and key.
+  for (const ca of staying)
+    for (const other of above)
+      if (isSignedBy(other, ca) || nameAndKeyOf(other) === nameAndKeyOf(ca)) staying.add(other);
+  return [...above.filter((ca) => !staying.has(ca)), ...below];
 }
 
 export function trustedCasIn(pem: string | null | undefined): readonly TrustedCa[] {

@@ -14,7 +14,10 @@ export function setupOf(
 ): MemberSetup {
   return {
     tokens: tokens !== null,
-    tokenFile: tokens === null ? undefined : { tokens: tokens.length, hash: hashOf(tokens, issuers) },
+    tokenFile:
+      tokens === null
+        ? undefined
+        : { tokens: tokens.length, hash: hashOf(tokens, issuers), secretsHash: secretsHashOf(tokens) },
     gateways: gateways
       .filter((entry) => "switchedBy" in entry && config[entry.switchedBy] !== null)
       .map(({ name }) => name),
@@ -34,4 +37,10 @@ function hashOf(tokens: readonly AccessToken[], issuers: readonly IssuerSettings
     JSON.stringify([name, issuer, audience, rules]),
   );
   return hash("sha256", JSON.stringify([ofTokens.toSorted(), ofIssuers.toSorted()]));
+}
+
+/** For operators only. Their backups already have the digests of the stored tokens, one by one. */
+function secretsHashOf(tokens: readonly AccessToken[]): string {
+  const secrets = tokens.map(({ name, sha256 }) => `${name} ${sha256.toHex()}`);
+  return hash("sha256", JSON.stringify(secrets.toSorted()));
 }

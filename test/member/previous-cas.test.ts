@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { isSignedBy, previousCasIn, trustedCasIn } from "../../src/member/pem.ts";
+import { certificatesIn, isSignedBy, previousCasIn, trustedCasIn } from "../../src/member/pem.ts";
 import { needsPreviousCa } from "../../src/serving/access/trusted-cas.ts";
 import { credentialsOf } from "../../src/serving/listeners/http/credentials.ts";
 import {
@@ -91,4 +91,14 @@ test("a CA with an unknown kind of key may stand above or below the line, and ha
   expect(signers(`${unknown}# previous\n${ca}`)).toEqual([true]);
   expect(signers(`${ca}# previous\n${unknown}`)).toEqual([false]);
   expect(trustedCasIn(`${ca}# previous\n${unknown}`).map((one) => one.isPrevious)).toEqual([false, true]);
+});
+
+test("an intermediate CA above the line is being replaced if only the previous CA has signed it", () => {
+  const [before, after] = [certificatesFor(), certificatesFor("n1")];
+  const [old, staying] = [before, after].map((one) =>
+    certificatesIn(fromIntermediateCa(one).cert)[1]!.toString(),
+  );
+  const above = `${after.of("client").ca}${crossSignedCa(after, before)}${staying}${old}`;
+  const previous = previousCasIn(`${above}# previous\n${before.of("client").ca}`);
+  expect(previous.map(String)).toEqual([old, before.of("client").ca]);
 });

@@ -7,7 +7,7 @@ import type { Cluster, ClusterMember, ReadinessCheck } from "../types.ts";
 import { connectionRefused } from "../../base/lib/connection-failure.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
-import { onTokensOff, tokenRefused } from "./comparison.ts";
+import { onTokenFiles, onTokensOff, tokenRefused } from "./comparison.ts";
 import { heldCheck, onHolds } from "./holds.ts";
 import { onPeerTls } from "./peer-tls.ts";
 import { fasterDisk, moreCpu, onSpeed } from "./speed.ts";
@@ -81,6 +81,7 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
     ...differentClocks(views),
     ...differentVersions(cluster),
     ...onTokensOff(views, cluster),
+    ...onTokenFiles(views, cluster),
     ...onPeerTls(cluster, own),
   ];
   // It has exited on purpose, and starting it again does not help.

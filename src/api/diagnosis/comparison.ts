@@ -27,7 +27,7 @@ export interface Comparison {
 export function compareMembers(views: readonly View[], cluster: Cluster): Comparison {
   const responses = responsesOf(views, cluster);
   return {
-    remarks: [...onTokenFiles(responses), ...onGateways(responses), ...onHosts(cluster)],
+    remarks: [...onGateways(responses), ...onHosts(cluster)],
     notCompared: responses.length > 1 ? gapsIn(responses) : [],
   };
 }
@@ -77,11 +77,18 @@ function responsesOf(views: readonly View[], { members, clusterId }: Cluster): r
   );
 }
 
-function onTokenFiles(responses: readonly Cluster[]): readonly Verdict[] {
-  const files = responses.flatMap(({ member, setup }) =>
+/** A problem even while a file is being copied, because a removed secret works until the last member has the file. */
+export function onTokenFiles(views: readonly View[], cluster: Cluster): readonly Verdict[] {
+  const files = responsesOf(views, cluster).flatMap(({ member, setup }) =>
     setup?.tokenFile === undefined ? [] : [{ member, ...setup.tokenFile }],
   );
-  const groups = [...Map.groupBy(files, ({ hash }) => hash).values()];
+  const byGrants = Map.groupBy(files, ({ hash }) => hash);
+  const withSecrets = files.filter(({ secretsHash }) => secretsHash !== undefined);
+  const [what, found] =
+    byGrants.size > 1
+      ? ["names, grants or issuers", byGrants]
+      : ["secrets", Map.groupBy(withSecrets, ({ secretsHash }) => secretsHash)];
+  const groups = [...found.values()];
   if (groups.length <= 1) return [];
   const list = groups.map(
     (same, i) =>
@@ -89,8 +96,8 @@ function onTokenFiles(responses: readonly Cluster[]): readonly Verdict[] {
   );
   return [
     verdict("token_files_differ", {
-      problem: `The token files differ in their names, grants or issuers: ${list.join("; ")}.`,
-      advice: `A token may work at only some members. ${copyTokenFile} To list the tokens of one member: ${rollcall} tokens list --server URL`,
+      problem: `The token files differ in their ${what}: ${list.join("; ")}.`,
+      advice: `A new token may work at only some members, and a removed one may still work. ${copyTokenFile} To list the tokens of one member: ${rollcall} tokens list --server URL`,
     }),
   ];
 }
@@ -133,10 +140,17 @@ function onHosts({ members, quorum }: Cluster): readonly Verdict[] {
 function gapsIn(responses: readonly Cluster[]): readonly string[] {
   const older = idsOf(responses.filter(({ setup }) => setup === undefined));
   const isHidden = responses.some(({ setup }) => setup?.tokens === true && setup.tokenFile === undefined);
+  const withoutSecrets = idsOf(
+    responses.filter(
+      ({ setup }) => setup?.tokenFile !== undefined && setup.tokenFile.secretsHash === undefined,
+    ),
+  );
   return [
     older.length > 0 &&
       `Not compared: the tokens and gateways of ${older.join(", ")}. Earlier releases do not report them.`,
     isHidden && "Not compared: the token files. That needs a token that may read `cluster`.",
+    withoutSecrets.length > 0 &&
+      `Not compared: the secrets in the token files of ${withoutSecrets.join(", ")}. That needs a token that may operate \`cluster\`, and members of release 2.0 or later.`,
   ].filter((sentence) => sentence !== false);
 }
 

@@ -59,7 +59,7 @@ export const codes = {
   // differences between members
   tokens_off: "critical",
   token_refused: "warning",
-  token_files_differ: "info",
+  token_files_differ: "warning",
   gateways_differ: "info",
   voters_share_host: "info",
   // a team

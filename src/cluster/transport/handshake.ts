@@ -15,7 +15,7 @@ export interface ProtocolRange {
 }
 
 /** Raise `max` when frames or routes change, and `min` when an older version is no longer understood. */
-export const protocolRange: ProtocolRange = { min: 1, max: 5 };
+export const protocolRange: ProtocolRange = { min: 1, max: 6 };
 
 export interface PeerIdentity {
   readonly id: NodeId;

@@ -3,7 +3,11 @@ import { problemsOf, problemsSeenByOne, type View } from "../../../src/api/diagn
 import { compareMembers } from "../../../src/api/diagnosis/comparison.ts";
 import type { Cluster, MemberSetup } from "../../../src/api/types.ts";
 
-const usual: MemberSetup = { tokens: true, tokenFile: { tokens: 2, hash: "a" }, gateways: ["consul"] };
+const usual: MemberSetup = {
+  tokens: true,
+  tokenFile: { tokens: 2, hash: "a", secretsHash: "s" },
+  gateways: ["consul"],
+};
 const open: MemberSetup = { tokens: false, gateways: ["consul"] };
 
 /** n1, n2 and so on, with these hosts in their peer URLs. */
@@ -80,12 +84,30 @@ test("token files are named as not compared if the token may not see them", () =
   });
 });
 
-test("different token files and gateways are remarks that name both sides", () => {
-  const other = { tokens: true, tokenFile: { tokens: 1, hash: "b" }, gateways: ["etcd", "dns"] };
+test("token files that differ only in a secret are a problem, also beside a member that reports no secrets", () => {
+  const withSecrets = (secretsHash?: string) => ({
+    ...usual,
+    tokenFile: { tokens: 2, hash: "a", secretsHash },
+  });
+  expect(found(usual, withSecrets("t"), withSecrets()).problems).toEqual([
+    expect.stringMatching(/^token_files_differ/),
+  ]);
+  expect(found(usual, usual, withSecrets())).toEqual({
+    ...nothing,
+    notCompared: [expect.stringContaining("the secrets in the token files of n3.")],
+  });
+});
+
+test("different token files are a problem, and different gateways are remarks that name both sides", () => {
+  const other = {
+    tokens: true,
+    tokenFile: { tokens: 1, hash: "b", secretsHash: "t" },
+    gateways: ["etcd", "dns"],
+  };
   expect(found(usual, other, usual)).toEqual({
     ...nothing,
+    problems: [expect.stringMatching(/^token_files_differ/)],
     remarks: [
-      "The token files differ in their names, grants or issuers: one file with 2 tokens at n1, n3; another with 1 token at n2.",
       "The members run different gateways. consul: on at n1, n3, and off at n2.",
       "The members run different gateways. etcd, dns: on at n2, and off at n1, n3.",
     ],

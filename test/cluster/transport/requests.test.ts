@@ -83,7 +83,7 @@ const replies: readonly PeerResponse[] = [
       { name: "disk", ok: true, detail: "full", code: "disk_full", member: "n3" },
     ],
     weaknesses: [{ member: "n2", peer: "n3", cause: "name", detail: "not found" }],
-    setup: { tokens: true, tokenFile: { tokens: 2, hash: "a1" }, gateways: ["consul"] },
+    setup: { tokens: true, tokenFile: { tokens: 2, hash: "a1", secretsHash: "b2" }, gateways: ["consul"] },
   },
   { kind: "listeners", listeners: null },
   {

@@ -73,19 +73,20 @@ test("a member without tokens is a problem, whichever member is asked, and with 
   await expect.poll(() => codes([n1], cluster.token)).toEqual(nothing);
 });
 
-test("a rotation by the manual is no problem at any step, and a file that was not copied is a remark", async () => {
+test("a token file that was not copied is a problem, also if only a secret differs", async () => {
   const { cluster, change, copyTo } = await withTokenFiles();
   const { members, token } = cluster;
-  for (const step of [
-    ["rotate", "shop"],
-    ["remove", "shop-old"],
-  ]) {
-    await change(...step);
-    await copyTo(members.slice(0, 1));
-    await expect.poll(() => codes(members, token)).toEqual({ ...nothing, remarks: ["token_files_differ"] });
-    await copyTo(members.slice(1));
-    await expect.poll(() => codes(members, token)).toEqual(nothing);
-  }
+  await change("rotate", "shop");
+  await change("remove", "shop-old");
+  await copyTo(members.slice(0, 2));
+  await expect
+    .poll(() => doctor(members, token))
+    .toMatchObject({
+      status: 1,
+      stdout: expect.stringMatching(/differ in their secrets: .* at n1, n2; .* at n3/),
+    });
+  await copyTo(members.slice(2));
+  await expect.poll(() => codes(members, token)).toEqual(nothing);
 });
 
 test("a token that only some members know leads to the token file, also if the first server refuses it", async () => {

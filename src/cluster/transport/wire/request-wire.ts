@@ -33,6 +33,8 @@ const weaknessesProtocol = 4;
 const nodeClientProtocol = 4;
 /** The first version whose reports say whether new connections queue up. */
 const backlogProtocol = 5;
+/** The first version whose findings have a hash of the secrets in the token file. */
+const secretsProtocol = 6;
 
 export function encodeRequest(request: PeerRequest): Buffer {
   return encodeFrame(encode(requestToArray(request)));
@@ -160,7 +162,7 @@ function responseFields(response: PeerResponse, protocol: number): readonly unkn
     case "listeners":
       return [response.listeners?.map(listenerFields) ?? null];
     case "findings":
-      return findingsFields(response);
+      return findingsFields(response, protocol);
     case "report":
       return [reportFields(response.report, protocol)];
   }
@@ -380,14 +382,15 @@ function readWeaknesses(fields: FieldReader): readonly Weakness[] {
   );
 }
 
-function findingsFields({ checks, weaknesses, setup }: Findings): readonly unknown[] {
+function findingsFields({ checks, weaknesses, setup }: Findings, protocol: number): readonly unknown[] {
   const file = setup?.tokenFile;
+  const secrets = file?.secretsHash === undefined || protocol < secretsProtocol ? [] : [file.secretsHash];
   return [
     checks.map(({ name, ok, detail, code, member }) => [name, ok, detail, code ?? null, member ?? null]),
     weaknesses.map(weaknessFields),
     setup === undefined
       ? null
-      : [setup.tokens, file === undefined ? null : [file.tokens, file.hash], setup.gateways],
+      : [setup.tokens, file === undefined ? null : [file.tokens, file.hash, ...secrets], setup.gateways],
   ];
 }
 
@@ -412,8 +415,11 @@ function readSetup(fields: FieldReader): Findings["setup"] {
   return {
     tokens: fields.boolean(),
     tokenFile:
-      fields.nestedOrNull("token file", (file) => ({ tokens: file.integer(0), hash: file.text() })) ??
-      undefined,
+      fields.nestedOrNull("token file", (file) => ({
+        tokens: file.integer(0),
+        hash: file.text(),
+        ...(file.hasMore() && { secretsHash: file.text() }),
+      })) ?? undefined,
     gateways: fields.list("gateways", (item) => item.text()),
   };
 }

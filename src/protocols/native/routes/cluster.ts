@@ -64,7 +64,9 @@ async function askMembers(
 }
 
 function shownSetup({ rights }: Caller, setup: MemberSetup | undefined): MemberSetup | undefined {
-  return setup && { ...setup, tokenFile: rights.may("read", clusterResource) ? setup.tokenFile : undefined };
+  if (setup?.tokenFile === undefined || rights.may("operate", clusterResource)) return setup;
+  const { tokens, hash } = setup.tokenFile;
+  return { ...setup, tokenFile: rights.may("read", clusterResource) ? { tokens, hash } : undefined };
 }
 
 export const getHash: Endpoint = read({
