@@ -6,6 +6,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer, type TLSSocket } from "node:tls";
+import { isFromBrowser } from "../../base/net/from-browser.ts";
 import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
 import { Connections } from "../../base/net/connections.ts";
 import { beginsWithTls, firstBytes } from "../../base/net/first-bytes.ts";
@@ -171,6 +172,8 @@ export class PeerServer {
     const url = URL.parse(path, "http://peer");
     const route = this.#routes.get(`${request.method} ${url?.pathname ?? ""}`);
     if (url === null || route === undefined) return sendReason(response, unknownRoute);
+    // Without a secret, a web page could send a handshake through DNS rebinding.
+    if (isFromBrowser(request.headers)) return sendReason(response, noBrowsers);
     if (this.#options.blockedPaths.has(route.path))
       return void response.writeHead(405, { connection: "close" }).end();
 
@@ -226,6 +229,11 @@ const unknownRoute: Refusal = {
   status: 404,
   code: "malformed",
   detail: membersOnly,
+};
+const noBrowsers: Refusal = {
+  status: 403,
+  code: "malformed",
+  detail: `it takes no requests from browsers: ${membersOnly}`,
 };
 const noHandshake: Refusal = {
   status: 400,

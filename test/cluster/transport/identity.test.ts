@@ -65,9 +65,9 @@ const mismatches: readonly {
   },
   {
     what: "no common protocol version",
-    other: { protocol: { min: 6, max: 7 } },
+    other: { protocol: { min: 7, max: 8 } },
     sentence:
-      "refused by n2 at ADDRESS: it speaks protocol versions 6 to 7, this member 1 to 5: upgrade the older one",
+      "refused by n2 at ADDRESS: it speaks protocol versions 7 to 8, this member 1 to 6: upgrade the older one",
   },
   {
     what: "a member of an older release",
@@ -403,4 +403,20 @@ test("Node's timeouts do not end long bodies and streams", () => {
   // askers that reuse connections.
   expect(serverOptions).toMatchObject({ requestTimeout: 0, keepAliveTimeout: 65_000, noDelay: true });
   expect(serverOptions.headersTimeout).toBeLessThanOrEqual(5000);
+});
+
+test("a browser is refused, even with a valid handshake", async () => {
+  const { port } = await startPeer("n1");
+  const path = "/peer/identity";
+  const statusWith = async (more: object): Promise<number> =>
+    (
+      await call(port, {
+        method: "GET",
+        path,
+        headers: { ...headersOf(handshakeOf(), "GET", path), ...more },
+      })
+    ).status;
+  expect(await statusWith({})).toBe(200);
+  expect(await statusWith({ host: "page.example", "accept-language": "en" })).toBe(403);
+  expect(await statusWith({ host: "page.example", origin: "http://page.example" })).toBe(403);
 });

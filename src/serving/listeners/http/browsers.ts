@@ -13,6 +13,7 @@
 
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { isIP } from "node:net";
+import { isFromBrowser } from "../../../base/net/from-browser.ts";
 import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { withoutBrackets } from "../../../base/lib/host-and-port.ts";
@@ -71,14 +72,4 @@ export function browserOf(request: IncomingMessage, known: ReadonlySet<string>):
 
 function hostNameOf({ headers: { host = "" } }: IncomingMessage): string {
   return host.toLowerCase().replace(/:\d*$/, "").replace(/\.$/, "");
-}
-
-/**
- * Every browser sends `Accept-Language`, and `Origin` with a write: a page can change the first, but leave out neither.
- * Other programs send neither, except for `fetch` in Node: it has `Sec-Fetch-Mode` without `Sec-Fetch-Site`, and
- * browsers, which let no page set these, send both or none.
- */
-function isFromBrowser(headers: IncomingHttpHeaders): boolean {
-  if (headers["sec-fetch-mode"] !== undefined && headers["sec-fetch-site"] === undefined) return false;
-  return headers["accept-language"] !== undefined || headers.origin !== undefined;
 }
