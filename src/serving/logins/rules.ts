@@ -24,7 +24,9 @@ export function personIn(claims: Claims, issuer: IssuerSettings): Person {
 }
 
 function nameIn(claims: Claims, { nameClaims }: IssuerSettings): string | undefined {
-  const names = nameClaims.map((claim) => valueAt(claims, [claim]));
+  // A name gives no access, so an address counts unless the issuer doubts it.
+  const isDoubted = asText(claims["email_verified"]) === "false";
+  const names = nameClaims.map((claim) => (claim === "email" && isDoubted ? undefined : claims[claim]));
   return names.find((one): one is string => typeof one === "string" && one !== "");
 }
 
@@ -80,13 +82,14 @@ function valueAt(claims: Claims, path: readonly string[]): unknown {
 
 /** At many issuers, people can enter any address for themselves. */
 function isUnverified(claims: Claims, [claim]: readonly string[]): boolean {
-  return claim === "email" && asText(claims["email_verified"]) === "false";
+  return claim === "email" && claims["email"] !== undefined && asText(claims["email_verified"]) !== "true";
 }
 
 function failureInWords(claims: Claims, { claim, comparison }: Condition): string {
   const named = `the claim ${JSON.stringify(claim.length === 1 ? claim[0] : claim)}`;
   const found = valueAt(claims, claim);
-  if (isUnverified(claims, claim)) return `${named} is not verified`;
+  if (isUnverified(claims, claim))
+    return `${named} is not verified, because "email_verified" is not true (if the issuer never sends it, the rule must use another claim, such as "sub")`;
   if (Array.isArray(found) && comparison !== "contains")
     return `${named} is a list, so the rule must use contains`;
   if (found !== undefined) return `${named} does not match`;

@@ -95,6 +95,11 @@ test.each<[object, Record<string, unknown>, string | null]>([
   [{ claim: "email", equals: "ada@example.com" }, { email_verified: true }, null],
   [
     { claim: "email", equals: "ada@example.com" },
+    { email_verified: undefined },
+    '"email_verified" is not true',
+  ],
+  [
+    { claim: "email", equals: "ada@example.com" },
     { email_verified: false },
     'the claim "email" is not verified',
   ],
