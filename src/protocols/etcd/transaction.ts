@@ -9,7 +9,7 @@ import type {
 } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { linkOfLease, withOrigin } from "../common/keys/copied-keys.ts";
-import { instanceToPut } from "../common/keys/described-instance.ts";
+import { etcdLeaseIn, instanceToPut } from "../common/keys/described-instance.ts";
 import { stillDrained } from "../common/keys/drained-providers.ts";
 import { etcdError } from "./errors.ts";
 import {
@@ -158,10 +158,8 @@ function operationOf(registry: MachineView, { range, put, deleteRange, txn }: Re
   }
   if (put !== null) {
     const name = nameOf(put.key);
-    const hasLease = put.ignoreLease || put.lease !== 0n;
-    const described = put.ignoreValue
-      ? undefined
-      : instanceToPut("etcd", latin1(put.key), put.value, hasLease);
+    const lease = put.ignoreLease ? etcdLeaseIn(registry.key(name)?.lease) : put.lease;
+    const described = put.ignoreValue ? undefined : instanceToPut("etcd", latin1(put.key), put.value, lease);
     return {
       kind: "put",
       name,

@@ -58,18 +58,26 @@ export function tokenIdentities({ ownNames }: Pick<Caller, "ownNames">): readonl
   return ownNames.map((id) => ({ scheme: "token", id }));
 }
 
+const dubboNodes =
+  /^\/dubbo\/(?:(?:config|mapping|metadata)\/.+|[^/]+\/(?:providers|consumers|routers|configurators)(?:\/[^/]+)?)$|^\/services\/[^/]+\/[^/]+:\d+$/s;
+const dubboParents = /^\/(?:dubbo|services)(?:\/[^/]+)?$/;
+
 /**
- * As soon as it has a password, Dubbo gives all its nodes the ACL `auth`, also those that all applications share. Each
- * application has its own token, so the grants alone decide there.
+ * The identities that `auth` stands for in a new node. As soon as it has a password, Dubbo gives all its nodes that ACL,
+ * also those that all applications share. Each application has its own token, so the grants alone decide there.
  */
-const sharedByDubbo = /^\/(dubbo|services)(\/|$)/;
+export function creatorsOf(path: string, data: Uint8Array, { creator }: Identities): readonly Identity[] {
+  if (creator[0]?.scheme !== "token") return creator;
+  // Curator leaves a parent empty, or writes its own address into it.
+  const isParent = dubboParents.test(path) && (data.length === 0 || isIP(Buffer.from(data).toString()) !== 0);
+  return isParent || dubboNodes.test(path) ? [anyone] : creator;
+}
 
 /** The list that a node gets if a client asks for this one. Throws `invalidAcl`. */
-export function resolved(list: readonly Entry[], path: string, { creator }: Identities): readonly Entry[] {
+export function resolved(list: readonly Entry[], creators: readonly Identity[]): readonly Entry[] {
   const entries = list.flatMap((entry) => {
     if (entry.scheme !== "auth") return isValid(entry) ? [entry] : [];
-    const isShared = creator[0]?.scheme === "token" && sharedByDubbo.test(path);
-    return (isShared ? [anyone] : creator).map((identity) => ({ ...entry, ...identity }));
+    return creators.map((identity) => ({ ...entry, ...identity }));
   });
   if (entries.length < Math.max(1, list.length)) throw new ZooKeeperError("invalidAcl");
   // ZooKeeper drops duplicates.

@@ -13,6 +13,7 @@ import { withOrigin } from "../common/keys/copied-keys.ts";
 import { instanceToPut } from "../common/keys/described-instance.ts";
 import { stillDrained } from "../common/keys/drained-providers.ts";
 import {
+  creatorsOf,
   hasPermission,
   isOpen,
   isPermitted,
@@ -151,10 +152,10 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
   if (/[\p{Cc}\ufffd]/u.test(path)) throw new ZooKeeperError("badArguments");
   if (path === "/") throw new ZooKeeperError("nodeExists");
   const permit = permitOf(by, parentOf(path), permissions.create);
-  const accessList = resolved(wishedList, path, by.identities);
+  const accessList = resolved(wishedList, creatorsOf(path, data ?? noData, by.identities));
   const lease = (kind & kinds.ephemeral) !== 0 ? by.session.name : "";
   const name = nodeName(path);
-  const described = instanceToPut("zookeeper", path.slice(1), data ?? noData, lease !== "");
+  const described = instanceToPut("zookeeper", path.slice(1), data ?? noData);
   const instance = withOrigin(announcedBy(by.caller, { name, lease, instance: described }), () =>
     linkOfSession(by.registry, lease),
   );
@@ -253,9 +254,7 @@ function readDelete(request: JuteReader, by: Writer): Write {
 function readSetData(request: JuteReader, by: Writer): Write {
   const [path, data, version] = [request.text(), request.bufferOrNull(), request.int()];
   const permit = permitOf(by, checkPath(path), permissions.write);
-  // A node that this member has not seen yet may be ephemeral.
-  const hasLease = by.registry.key(nodeName(path))?.lease !== "";
-  const recognised = instanceToPut("zookeeper", path.slice(1), data ?? noData, hasLease);
+  const recognised = instanceToPut("zookeeper", path.slice(1), data ?? noData);
   const described = announcedBy(by.caller, { name: nodeName(path), instance: recognised });
   mustWrite(by.caller, path, described);
   const instance = withOrigin(stillDrained(by.registry, nodeName(path), described), () =>
@@ -284,7 +283,7 @@ function readSetAcl(request: JuteReader, by: Writer): Write {
   mustWrite(by.caller, path);
   mustControl(by.caller, path);
   const name = accessListName(path);
-  const accessList = resolved(wishedList, path, by.identities);
+  const accessList = resolved(wishedList, by.identities.creator);
   by.newLists?.set(path, accessList);
   const put = { kind: "put", name, value: bytesOfList(accessList) } as const;
   // An open node has none, which counts as the first one.

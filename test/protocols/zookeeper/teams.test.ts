@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
+import { creatorsOf } from "../../../src/protocols/zookeeper/access-lists.ts";
 import { sessionName } from "../../../src/protocols/zookeeper/tree.ts";
 import { admin, aToken, aWorld } from "../../guarantees/world.ts";
 import { flags, ZooKeeperClient } from "../../support/clients/zookeeper-client.ts";
@@ -119,6 +120,25 @@ test("`auth` leaves a node open where Dubbo's applications share it, and for the
     ["31 world:anyone"],
     ["31 world:anyone"],
   ]);
+});
+
+test("`auth` protects the other nodes below Dubbo's roots", () => {
+  const creator = [{ scheme: "token", id: "a" }];
+  const isShared = ([path, data = ""]: readonly string[]): boolean =>
+    creatorsOf(path!, Buffer.from(data), { all: creator, creator, isSuper: false }) !== creator;
+  const shared = [
+    ["/dubbo/com.example.Pay", "10.0.0.7"],
+    ["/dubbo/com.example.Pay/providers/dubbo%3A%2F%2F10.0.0.7"],
+    ["/dubbo/mapping/com.example.Pay", "pay"],
+    ["/services/pay"],
+    ["/services/pay/10.0.0.7:20880", "{}"],
+  ];
+  const own = [
+    ["/services/pay/db-password"],
+    ["/services/db-password", "secret"],
+    ["/dubbo/pay/db-password"],
+  ];
+  expect([...shared, ...own].filter(isShared)).toEqual(shared);
 });
 
 test("a member that lags checks a write against the newest ACL", async () => {

@@ -20,13 +20,14 @@ const decoder = new TextDecoder();
 /**
  * `key`: without the root of the protocol. A key without a lease registers no
  * instance. But the framework's consumers call its address, so it needs the right for the service too.
+ * `lease`: only the id of an etcd lease matters.
  */
 export function describedInstance(
   key: string,
   value: Uint8Array,
-  hasLease = true,
+  lease: bigint | boolean = 0n,
 ): DescribedInstance | undefined {
-  const described = recognised(key.split("/"), decoder.decode(value), hasLease);
+  const described = recognised(key.split("/"), decoder.decode(value), typeof lease === "bigint" ? lease : 0n);
   if (described === undefined) return undefined;
   const { service, id, declared } = described;
   // The registry would refuse an invalid one, and it can take several times as much in the log as the value.
@@ -44,16 +45,26 @@ export function instanceToPut(
 }
 
 /** `describedInstance` for a key with its root. ZooKeeper's nodes have their depth after the root. */
-export function describedByKey({ name, value }: Pick<Key, "name" | "value">): DescribedInstance | undefined {
+export function describedByKey({
+  name,
+  value,
+  lease,
+}: Pick<Key, "name" | "value"> & { readonly lease?: string | undefined }): DescribedInstance | undefined {
   const start = name.indexOf("/", name.startsWith(keyRoots.zookeeper) ? keyRoots.zookeeper.length : 0);
-  return describedInstance(name.slice(start + 1), value);
+  return describedInstance(name.slice(start + 1), value, etcdLeaseIn(lease));
 }
 
-function recognised(key: readonly string[], text: string, hasLease: boolean): DescribedInstance | undefined {
+/** The id in the name of a lease. 0 for no lease, and for the sessions of other protocols. */
+export function etcdLeaseIn(name = ""): bigint {
+  const digits = name.startsWith(keyRoots.etcd) ? name.slice(keyRoots.etcd.length) : "";
+  return /^[\da-f]+$/.test(digits) ? BigInt(`0x${digits}`) : 0n;
+}
+
+function recognised(key: readonly string[], text: string, lease: bigint): DescribedInstance | undefined {
   const value = text.startsWith("{") ? parsed(text) : text;
   for (const { parts, framework } of patterns) {
     const names = namesIn(key, parts);
-    if (names === null || (!hasLease && framework.isAmbiguous?.(names) === true)) continue;
+    if (names === null || framework.isAmbiguous?.(names, lease) === true) continue;
     const described = framework.read(names, value);
     if (described === undefined) continue;
     // A provider cannot set what gateways keep in the metadata.

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { isLinkLease } from "../../../base/lib/link-marks.ts";
 import { givenMetadata } from "../../../base/lib/reserved.ts";
 import type { DescribedInstance } from "../../../state/keyspace/model.ts";
 import { hostAndPort, withoutBrackets } from "../../../base/lib/host-and-port.ts";
@@ -38,8 +39,8 @@ export interface Framework {
   /** `value`: text, or parsed JSON if it begins with a brace. Returns undefined for what is no such instance. */
   readonly read: (names: KeyNames, value: unknown) => DescribedInstance | undefined;
   readonly consumers?: Consumers;
-  /** Whether a key without a lease is as likely to be a setting. */
-  readonly isAmbiguous?: (names: KeyNames) => boolean;
+  /** Whether the key is as likely to be a setting, or a place in an election. `lease`: its id in etcd, or 0. */
+  readonly isAmbiguous?: (names: KeyNames, lease: bigint) => boolean;
 }
 
 /** `read` gets only values that `value` allows. */
@@ -127,7 +128,7 @@ export const frameworks: readonly Framework[] = [
       /^[1-9]\d{0,18}$/.test(id) && /^[^\s/@]+:\d{1,5}$/.test(address)
         ? instance(service, id, `grpc://${address}`)
         : undefined,
-    isAmbiguous: ({ service }) => !service.endsWith(".rpc"),
+    isAmbiguous: ({ service, id }, lease) => !service.endsWith(".rpc") && !isDecimalLease(id, lease),
     consumers: {
       // The names that its tools give to services. Any others could be ordinary keys.
       base: /^(?=[^/]+\.rpc\/)/,
@@ -275,6 +276,11 @@ export const frameworks: readonly Framework[] = [
     },
   }),
 ];
+
+/** A link's copy has another lease than its original. Elections name keys in hexadecimal, which has at most 16 digits. */
+function isDecimalLease(id: string, lease: bigint): boolean {
+  return id === String(lease) || (isLinkLease(lease) && id.length > 16);
+}
 
 /** `url`: such as `tcp://10.0.0.7:9999`, also with an IPv6 address. */
 function instance(

@@ -3,7 +3,7 @@
 import { keyRoots, prefixRange, type Key, type Put } from "../../../state/keyspace/model.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { entryOf, packContent, sameHeadAs } from "../../consul/keys/entry.ts";
-import { describedInstance, instanceToPut } from "../../common/keys/described-instance.ts";
+import { describedInstance, etcdLeaseIn, instanceToPut } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
 import { rangeAfter, type Entry, type Store } from "./store.ts";
 
@@ -18,7 +18,7 @@ export function putKeepingLease(
     : name.startsWith(keyRoots.consul)
       ? "consul"
       : "zookeeper";
-  const described = instanceToPut(protocol, key, value, Boolean(present?.lease));
+  const described = instanceToPut(protocol, key, value, etcdLeaseIn(present?.lease));
   return { kind: "put", name, value, instance: stillDrained(caller.view, name, described) };
 }
 
@@ -59,9 +59,9 @@ function flatStore(
     level: (caller, prefix, after) => level(caller, root, prefix, after),
     put: (caller, key, value, present) => {
       const put = putKeepingLease(caller, { name: root + key, key, value }, present);
-      // Consul packs flags and locks into the value, and whether a key announces an instance depends on its lease.
+      // Consul packs flags and locks into the value, and whether go-zero's key announces an instance depends on its lease.
       const compare = root === keyRoots.etcd ? [] : sameHeadAs(present);
-      const isBlind = compare !== null && describedInstance(key, value, true) === undefined;
+      const isBlind = compare !== null && !/\/\d+$/.test(key) && describedInstance(key, value) === undefined;
       return { operations: [{ ...put, value: stored(value, present) }], compare: compare ?? [], isBlind };
     },
     remove: (_caller, key) => ({ operations: [{ kind: "delete", name: root + key }] }),

@@ -101,7 +101,7 @@ function creation(caller: Caller, path: string, value: Uint8Array): Change {
   caller.must("write", keyResource(name)!);
   const instance = announcedBy(caller, {
     name,
-    instance: instanceToPut("zookeeper", path.slice(1), value, false),
+    instance: instanceToPut("zookeeper", path.slice(1), value),
   });
   for (const need of needsOfProviderKey(caller, { name, instance })) caller.must(...need);
   const parentPath = parentOf(path);

@@ -45,3 +45,10 @@ test("a setting with only an address stays an ordinary key, so its writer needs 
   expect(describedInstance(key, Buffer.from(`{"Addr":"10.0.0.5:5432"}`))).toBeUndefined();
   expect(describedInstance(key, Buffer.from(`{"Addr":"10.0.0.5:5432","Metadata":null}`))).toBeDefined();
 });
+
+test("outside *.rpc, a number with an address is go-zero's only if it is the lease in decimal", () => {
+  const lease = 0x1234_5678_9012_3456n;
+  const serviceOf = (key: string) => describedInstance(key, Buffer.from("10.0.0.7:8080"), lease)?.service;
+  const keys = [`election/${lease.toString(16)}`, "shards/7", `hello/${lease}`, "hello.rpc/7"];
+  expect(keys.map(serviceOf)).toEqual([undefined, undefined, "hello", "hello.rpc"]);
+});
