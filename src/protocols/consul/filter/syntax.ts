@@ -1,6 +1,7 @@
 /**
  * Parses the text of a `filter`: https://developer.hashicorp.com/consul/api-docs/features/filtering. Unlike Consul, it
- * also accepts bare words with hyphens or leading digits, such as `Meta.my-key == 10.0.0.1`.
+ * also accepts bare words with hyphens, colons or leading digits, such as `Meta.my-key == 10.0.0.1`. Any other sign, such
+ * as a single quote or a comma, is a mistake, and must not become a part of a value.
  */
 
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -40,9 +41,9 @@ export function parseFilter(text: string): Expression {
 
 const patterns = {
   space: /\s*/y,
-  word: /[^\s()=!"`[\]]+/y,
+  word: /[\p{L}\p{N}_./:-]+/uy,
   /** The rest of a selector after an index. */
-  fields: /(?:\.[^\s()=!"`[\].]+)+/y,
+  fields: /(?:\.[\p{L}\p{N}_/:-]+)+/uy,
   quoted: /"(?:[^"\\]|\\.)*"|`[^`]*`/sy,
 };
 
@@ -153,14 +154,32 @@ class Parser {
   }
 
   #fail(expected: string): never {
-    throw invalidFilter(`expected ${expected} at character ${this.#at + 1}`);
+    const hint = this.#text[this.#at] === "'" ? ". Write a string in double quotes or backticks" : "";
+    throw invalidFilter(`expected ${expected} at character ${this.#at + 1}${hint}`);
   }
 }
 
-const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
+const escapes: Readonly<Record<string, string>> = {
+  a: "\x07",
+  b: "\b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  v: "\v",
+  "\\": "\\",
+  '"': '"',
+};
 
+/** As Go reads a string. An unknown escape is refused, because `"\d"` would otherwise match the letter d. */
 function unescaped(text: string): string {
-  return text.replaceAll(/\\(x[\da-fA-F]{2}|u[\da-fA-F]{4}|.)/gs, (_, code: string) =>
-    code.length > 1 ? String.fromCodePoint(Number.parseInt(code.slice(1), 16)) : (escapes[code] ?? code),
-  );
+  return text.replaceAll(/\\(x[\da-fA-F]{2}|u[\da-fA-F]{4}|.)/gsu, (escape, code: string) => {
+    const character = /^[xu]./.test(code)
+      ? String.fromCodePoint(Number.parseInt(code.slice(1), 16))
+      : escapes[code];
+    if (character !== undefined) return character;
+    throw invalidFilter(
+      `${escape} is not a known escape. Double the backslash, or write the string in backticks`,
+    );
+  });
 }

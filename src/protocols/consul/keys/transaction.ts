@@ -1,6 +1,8 @@
 /** Consul's transactions of keys: https://developer.hashicorp.com/consul/api-docs/txn */
 
 import { z } from "zod";
+import { RollcallError } from "../../../base/lib/errors.ts";
+import { readBase64 } from "../../../base/lib/base64.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { bodySizes, readBytes } from "../../../serving/listeners/http/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
@@ -20,31 +22,36 @@ const operationsMax = 128;
 
 const jsonRules: JsonRules = { limits: bodyCounts, keepsText: (_, key) => /^flags$/i.test(String(key)) };
 
-const operations = z
-  .array(
-    fields({
-      KV: fields(
-        {
-          Verb: z.enum(verbs),
-          Key: z.string(),
-          Value: textField,
-          Flags: z.string().refine(isFlags, "must be a whole number of 64 bits").nullish(),
-          Index: z.number().min(0).refine(Number.isInteger, "must be a whole number").nullish(),
-          Session: textField,
-        },
-        "must be there, because transactions here change only keys",
-      ),
-    }),
-  )
-  .max(operationsMax);
+const operations = z.array(
+  fields({
+    KV: fields(
+      {
+        Verb: z.enum(verbs),
+        Key: z.string(),
+        Value: textField
+          .transform((text) => readBase64(text))
+          .pipe(z.instanceof(Buffer, { error: "must be Base64" })),
+        Flags: z.string().refine(isFlags, "must be a whole number of 64 bits").nullish(),
+        Index: z.number().min(0).refine(Number.isInteger, "must be a whole number").nullish(),
+        Session: textField,
+      },
+      "must be there, because transactions here change only keys",
+    ),
+  }),
+);
 
 export async function transact(call: ConsulCall): Promise<HttpResponse> {
   const limits = { bytesMax: bodySizes.bulkBytesMax, ...call.bodyLimits };
   const body = parseForeignJson((await readBytes(call.exchange, limits)).toString(), jsonRules);
+  if (Array.isArray(body) && body.length > operationsMax)
+    throw new RollcallError(
+      "too_large",
+      `Transaction contains too many operations (${body.length} > ${operationsMax})`,
+    );
   const changes = parseWith(operations, body).map(({ KV }): Change => ({
     verb: KV.Verb,
     name: nameBytes(KV.Key),
-    value: Buffer.from(KV.Value, "base64"),
+    value: KV.Value,
     flags: BigInt(KV.Flags ?? 0),
     revision: revisionOf(KV.Index ?? 0),
     session: KV.Session,

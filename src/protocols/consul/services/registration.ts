@@ -214,7 +214,10 @@ async function put(
   const staying = [...last.values()]
     .filter(({ definition }) => stays(definition.id))
     .map(({ definition, result }) => ({ definition, initial: result }));
-  const checks = permitted(call, key, [...staying, ...given.values()].map(withResult), given);
+  // Probes send requests from the network of the members.
+  if (changes.checks.some(({ definition }) => isProbe(definition)))
+    caller.must("check", serviceResource(key));
+  const checks = [...staying, ...given.values()].map(withResult);
   for (const [id, { definition }] of last) if (!stays(id)) mustOwnCheck(call, key.id, definition);
   const definitions = [
     ...((present && factsOf(present).definitions) ?? []).filter(({ check }) => stays(check)),
@@ -236,7 +239,7 @@ async function put(
     ifAbsent: replaced === null,
     ifRevision: replaced?.revision ?? null,
   } as const;
-  // The probes that stay need no right, as long as they reach the same address. `permitted` has checked the new ones.
+  // The probes that stay need no right, as long as they reach the same address.
   const { host, port } = present?.declared ?? {};
   const isMoved = !isNode(key) && (host !== declared.host || port !== declared.port);
   if (isMoved && checks.some(({ definition }) => isProbe(definition)))
@@ -253,32 +256,6 @@ function withReach(check: DeclaredCheck, reach: Reach | undefined): DeclaredChec
 function copyAt({ caller }: ConsulCall, key: InstanceKey): Instance | null {
   const taken = caller.view.instance(key);
   return taken !== null && isCopy(taken.declared.metadata) ? taken : null;
-}
-
-/**
- * Probes send requests from the network of the members, so new ones need the right `check`. Some frameworks always add
- * a probe to their TTL check. Without that right such a service lives by its heartbeats, and the probe says so.
- */
-function permitted(
-  { caller }: ConsulCall,
-  key: InstanceKey,
-  checks: readonly DeclaredCheck[],
-  given: ReadonlyMap<string, DeclaredCheck>,
-): readonly DeclaredCheck[] {
-  const isNewProbe = ({ definition }: DeclaredCheck): boolean =>
-    isProbe(definition) && given.has(definition.id);
-  const resource = serviceResource(key);
-  if (!checks.some(isNewProbe) || caller.rights.may("check", resource)) return checks;
-  if (!checks.some(({ definition }) => definition.kind === "ttl")) caller.must("check", resource);
-  const initial = {
-    status: "passing",
-    output: 'Not run: the token does not have the right "check"',
-  } as const;
-  return checks.map((check) => {
-    const { id, name, notes } = check.definition;
-    const idle = { kind: "external", id, name, notes, deregisterAfterMs: null } as const;
-    return isNewProbe(check) ? withReach({ definition: idle, initial }, check.definition.reach) : check;
-  });
 }
 
 /** Removes nothing unless the token may remove all. Instances that are gone or replaced meanwhile do not count. */

@@ -132,15 +132,17 @@ test("without the right to check, a token adds a TTL check beside the probe of a
   expect(added.status).toBe(200);
 });
 
-test("without the right to check, a probe beside a TTL check is not run, and says so", async () => {
+test("without the right to check, a probe beside a TTL check is refused, and nothing is registered", async () => {
   const ask = await serveTeams();
   const Checks = [
     { TCP: "10.0.0.5:80", Interval: "10s" },
     { TTL: "10s", Status: "passing" },
   ];
-  await ask("a", "PUT /agent/service/register", { Name: "a-web", Checks });
-  const [{ Checks: shown }] = (await ask("a", "GET /health/service/a-web?passing")).json;
-  expect(shown[1].Output).toMatch(/^Not run/);
+  const refused = await ask("a", "PUT /agent/service/register", { Name: "a-web", Checks });
+  expect(refused).toMatchObject({ status: 403, text: expect.stringContaining("check") });
+  expect((await ask("a", "GET /health/service/a-web")).json).toEqual([]);
+  const onlyTtl = { Name: "a-web", Checks: Checks.slice(1) };
+  expect((await ask("a", "PUT /agent/service/register", onlyTtl)).status).toBe(200);
 });
 
 test("a token sees the session of another only while it locks a key that the token may read", async () => {

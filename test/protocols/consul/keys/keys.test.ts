@@ -365,3 +365,29 @@ test("an index may have 64 bits, flags may be null, and a transaction that reads
   expect((await ask("PUT", "/kv/a?cas=1234567890123456789")).json).toBe(false);
   expect((await ask("PUT", "/txn", [{ KV: { Verb: "get", Key: "a" } }])).json.KnownLeader).toBe(true);
 });
+
+test("a transaction refuses a value that is not Base64, and takes one with line breaks", async () => {
+  const { ask } = await serveConsul();
+  const set = (Value: string | null) => ask("PUT", "/txn", [{ KV: { Verb: "set", Key: "a", Value } }]);
+  expect([(await set(null)).status, (await set("YWJj\nZA==\n")).status]).toEqual([200, 200]);
+  expect(await set("db.example.com:5432")).toMatchObject({
+    status: 400,
+    text: expect.stringContaining('/0/KV/Value must be Base64; got "db.example.com:5432"'),
+  });
+  expect((await ask("GET", "/kv/a?raw")).text).toBe("abcd");
+});
+
+test("a transaction may have 128 operations, and a longer one gets 413 as in Consul", async () => {
+  const { ask } = await serveConsul();
+  const send = (length: number) =>
+    ask(
+      "PUT",
+      "/txn",
+      Array.from({ length }, (_, i) => ({ KV: { Verb: "set", Key: `k${i}` } })),
+    );
+  expect((await send(128)).status).toBe(200);
+  expect(await send(129)).toMatchObject({
+    status: 413,
+    text: expect.stringContaining("too many operations"),
+  });
+});
