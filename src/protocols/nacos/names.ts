@@ -25,16 +25,27 @@ export interface Place {
 
 type Token = Pick<Caller, "namespace">;
 
-/** Clients without a namespace send `public`, or nothing. They get the default namespace of their token. */
+/**
+ * Clients without a namespace send `public`, or nothing. They get the default namespace of their token. In Nacos, `default`
+ * is an id like any other, so it throws `invalid_argument` where it would mean the same as `public`.
+ */
 export function namespaceOf(token: Token, given: string): string {
+  if (given === "default" && token.namespace === "default")
+    throw new RollcallError(
+      "invalid_argument",
+      'The namespace id "default" is reserved, because Rollcall stores "public" under that name. Write "public" for the same data, or choose another id for a separate namespace.',
+    );
   return given === "" || given === "public" ? token.namespace : given;
 }
 
 /** The same, for a namespace that is to be written to. Throws `invalid_argument`. */
 export function readNamespace(token: Token, given: string): string {
-  const namespace = namespaceOf(token, given);
+  return checkedNamespace(namespaceOf(token, given));
+}
+
+function checkedNamespace(namespace: string): string {
   if (isName(namespace)) return namespace;
-  throw new RollcallError("invalid_argument", `The namespace ${preview(given)} must have ${nameRule}.`);
+  throw new RollcallError("invalid_argument", `The namespace ${preview(namespace)} must have ${nameRule}.`);
 }
 
 /** How the API for configurations writes a namespace. */
@@ -57,7 +68,7 @@ export function registryPlace({ namespace, service }: Place): Pick<InstanceKey, 
 
 /** Throws `invalid_argument` unless the registry could have this service. */
 export function checkPlace({ namespace, service }: Place): void {
-  readNamespace({ namespace }, namespace);
+  checkedNamespace(namespace);
   if (!isServiceName(registryServiceName(service)))
     throw new RollcallError("invalid_argument", `The service name must have ${serviceNameRule}.`);
 }

@@ -671,6 +671,9 @@ test("people search configurations, and change what nobody else has changed", as
   expect(found).toMatchObject({ content: "2", md5: md5Of("2"), earlier: [{ content: "1", type: "yaml" }] });
   expect((await ask("/APP/a%2Fb.yaml", { content: "3", ifMd5: md5Of("1") })).status).toBe(412);
   expect((await ask("/APP/absent", { content: "3", ifMd5: md5Of("1") })).status).toBe(412);
+  for (const condition of [{ ifMd5: "" }, { ifMd5: md5Of("1"), ifAbsent: true }])
+    expect((await ask("/APP/absent", { content: "3", ...condition })).status).toBe(400);
+  expect((await ask("/OTHER/b?purge=true&ifMd5=", undefined, "DELETE")).status).toBe(400);
   const remove = async (md5: string) => (await ask(`/OTHER/b?ifMd5=${md5}`, undefined, "DELETE")).status;
   expect([await remove(md5Of("y")), await remove(md5Of("x"))]).toEqual([412, 200]);
   expect((await ask("/OTHER/b")).status).toBe(404);
@@ -797,4 +800,16 @@ test("what is not acknowledged is sent again, as it is then", () => {
   expect(pushes.hasFlushed(mark)).toBe(true);
   vi.advanceTimersByTime(60_000);
   expect(sent).toHaveLength(3);
+});
+
+test("the namespace `default` is refused, because it would be the same as `public`", async () => {
+  const { ask } = await serveHttp();
+  const configuration = "cs/configs?dataId=db&group=G";
+  expect((await ask("POST", `${configuration}&content=one&tenant=public`)).text).toBe("true");
+  for (const path of [
+    `${configuration}&content=two&tenant=default`,
+    "ns/instance?serviceName=web&ip=10.0.0.1&port=1&namespaceId=default",
+  ])
+    expect(await ask("POST", path)).toMatchObject({ status: 400, text: expect.stringContaining("public") });
+  expect((await ask("GET", configuration)).text).toBe("one");
 });

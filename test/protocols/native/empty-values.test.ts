@@ -8,8 +8,6 @@ import { serve } from "./harness.ts";
 const onlyLists = "Every name matches it, and the request only lists.";
 const isValue = "It is the value that is stored.";
 const doesNothing = "The request then does nothing.";
-const isReleasedDefault =
-  "Releases have published it as the default, so generated clients send it for no condition.";
 
 /** By endpoint and field: why it takes an empty text or list. */
 const mayBeEmpty = {
@@ -27,8 +25,6 @@ const mayBeEmpty = {
   "putKey valueBase64": isValue,
   "putConfiguration encryptedDataKey": isValue,
   "putConfiguration description": isValue,
-  "putConfiguration ifMd5": isReleasedDefault,
-  "deleteConfiguration ifMd5": isReleasedDefault,
   "renewInstances renewals": doesNothing,
   "applyBatch operations": doesNothing,
   "logIn jwt": "The login is refused like any other without a valid JWT.",

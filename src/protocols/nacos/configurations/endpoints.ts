@@ -29,9 +29,7 @@ const path = "/v1/configurations/{group}/{dataId}";
 const params = { group: serviceName, dataId: serviceName };
 const query = { namespace: namespaceParameter };
 const search = text(512, 0).default("").describe("Words that the group or the data id must contain.");
-const md5 = text(32, 0)
-  .default("")
-  .describe("Only if the present content has this MD5. An empty value sets no condition.");
+const md5 = text(32).optional().describe("Only if the present content has this MD5.");
 
 /** The largest configuration has 1.5 MiB, and JSON escapes make it longer. */
 const bodyBytesMax = 4 * 1024 * 1024;
@@ -54,9 +52,9 @@ function matching(wanted: string): (listed: configurations.Listed) => boolean {
   };
 }
 
-/** Unlike Nacos' `casMd5`, it fails for a configuration that does not exist. "" sets no condition. */
-function hasMd5(wanted: string): configurations.Condition {
-  return (present) => wanted === "" || present?.md5 === wanted;
+/** Unlike Nacos' `casMd5`, it fails for a configuration that does not exist. */
+function hasMd5(wanted: string | undefined): configurations.Condition {
+  return (present) => wanted === undefined || present?.md5 === wanted;
 }
 
 function written(
@@ -222,6 +220,8 @@ export const configurationEndpoints: readonly Endpoint[] = [
           .boolean({ error: "must be true or false" })
           .default(false)
           .describe("Only if the configuration does not exist."),
+      }).refine(({ ifMd5, ifAbsent }) => ifMd5 === undefined || !ifAbsent, {
+        error: "must not have both ifMd5 and ifAbsent",
       }),
       { bytesMax: bodyBytesMax },
     ),

@@ -84,6 +84,7 @@ export function check(call: NacosCall): HttpResponse {
 
 /** Scripts ask this before they create a namespace, so it is true only if creating would fail. */
 function isTaken(call: NacosCall, id: string): boolean {
+  if (id === "default") return true;
   if (id !== "" && (namespaceOf(call.caller, id) === "default" || recordOf(call, id) !== null)) return true;
   call.caller.requireCaughtUp();
   return false;
