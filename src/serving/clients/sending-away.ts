@@ -80,7 +80,8 @@ function reasonToLeave(member: MemberFacts | null): DownReason | null {
   return reason?.isOtherBetter === true || reason?.kind === "cutOff" ? reason : null;
 }
 
+/** `no_leader` is final for some clients, such as etcd's watches. So only a member that may be right about it says that. */
 function refusal(reason: DownReason): RollcallError {
-  const code = reason.kind === "cutOff" || reason.kind === "removed" ? "no_leader" : "unavailable";
+  const code = reason.kind === "cutOff" ? "no_leader" : "unavailable";
   return new RollcallError(code, `This member ${downReasonInWords(reason)}. Connect to another member.`);
 }
