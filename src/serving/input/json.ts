@@ -1,6 +1,7 @@
 /** Parses and validates JSON from clients, within bounds. */
 
 import type { z } from "zod";
+import { withDefaultRules } from "../../api/default-rules.ts";
 import { withWholeCharacters } from "../../base/lib/characters.ts";
 import { fieldErrors, invalidArgument } from "./invalid.ts";
 import { scanJson, type JsonRules } from "./json-scan.ts";
@@ -9,7 +10,7 @@ export const jsonDepthMax = 16;
 
 /** Checks a parsed document, and throws `invalid_argument` with everything that is wrong. */
 export function parseWith<Schema extends z.ZodType>(schema: Schema, given: unknown): z.output<Schema> {
-  const parsed = schema.safeParse(given);
+  const parsed = schema.safeParse(given, withDefaultRules);
   if (parsed.success) return parsed.data;
   throw invalidArgument(fieldErrors(parsed.error, given));
 }

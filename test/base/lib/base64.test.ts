@@ -13,13 +13,21 @@ describe("the reader of Base64", () => {
     expect(readBase64(text, "loose")?.toString("hex")).toBe(hex);
   });
 
-  it.each(["db.example.com:5432", '{"a":1}', "some word", "YWJj\t", "Y", "YQ=", "YQ==YQ==", "====", "+_8=", "ÄÄÄÄ"])(
-    "refuses %j",
-    (text) => {
-      expect(readBase64(text)).toBeNull();
-      expect(readBase64(text, "loose")).toBeNull();
-    },
-  );
+  it.each([
+    "db.example.com:5432",
+    '{"a":1}',
+    "some word",
+    "YWJj\t",
+    "Y",
+    "YQ=",
+    "YQ==YQ==",
+    "====",
+    "+_8=",
+    "ÄÄÄÄ",
+  ])("refuses %j", (text) => {
+    expect(readBase64(text)).toBeNull();
+    expect(readBase64(text, "loose")).toBeNull();
+  });
 
   it.each(["-_8=", "-_8", "+/8"])("takes %j only in the loose form", (text) => {
     expect(readBase64(text)).toBeNull();

@@ -226,3 +226,14 @@ test("ZooKeeper's ACLs hold for every token but an operator's", async () => {
   expect((await get("zookeeper", "/a")).json.value).toBe("secret");
   expect(await list("zookeeper")).toEqual(["/a", "/a/x"]);
 });
+
+test("without a leader, keys and configurations are read only if the request accepts a stale read", async () => {
+  const { ask, member } = await serve({ gateways: storeEndpoints });
+  member.leaderId = null;
+  const statusOf = async (path: string): Promise<number> => (await ask("GET", path)).status;
+  for (const path of ["/v1/keys/etcd", "/v1/configurations"]) {
+    const queries = ["", "?consistency=local", "?minRevision=0"];
+    expect(await Promise.all(queries.map((query) => statusOf(path + query)))).toEqual([503, 200, 200]);
+  }
+  expect(await statusOf("/v1/services")).toBe(200);
+});

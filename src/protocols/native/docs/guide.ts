@@ -103,8 +103,9 @@ export const guide: readonly GuideSection[] = [
   {
     title: "Read consistency",
     points: [
-      "By default a member reads its own state, even without a leader, so the response can be stale. `Rollcall-Stale-Ms` gives the bound.",
+      "By default a member reads services from its own state, even without a leader, so the response can be stale. `Rollcall-Stale-Ms` gives the bound.",
       "`consistency=linearizable`: the response includes every write that was acknowledged before the request. It needs a leader.",
+      "Keys and configurations are read linearizably by default. For a stale read, give `consistency=local`, `minRevision` or `maxStaleMs`.",
       `\`minRevision=N\`: the response includes revision N. The member waits for it up to \`waitMs\` (default ${timeouts.waitMsDefault}), then the error is \`revision_not_reached\`.`,
       "`maxStaleMs=N`: the response is at most this stale, or the error is `too_stale`.",
       "With `order=id`, discovery has an `ETag`. Send it as `If-None-Match`, and the response is 304 while nothing has changed.",

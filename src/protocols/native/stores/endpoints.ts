@@ -1,9 +1,9 @@
 /** The keys of etcd, ZooKeeper and Consul clients in our own API. They work without the ports of those protocols. */
 
 import { isUtf8 } from "node:buffer";
-import { z } from "zod";
+import { readBase64 } from "../../../base/lib/base64.ts";
 import type { ListedKey } from "../../../api/types.ts";
-import { keyChanged, keyPage, keyWithValue } from "../../../api/schemas.ts";
+import { base64Text, keyChanged, keyPage, keyWithValue } from "../../../api/schemas.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import type { Key } from "../../../state/keyspace/model.ts";
 import { keyStoreNames, type KeyStoreName } from "../../../api/key-stores.ts";
@@ -64,10 +64,7 @@ export const keyEndpoints: readonly Endpoint[] = [
     body: body(
       strict({
         value: text(keyspaceLimits.keyValueBytes, 0).optional().describe("The value, stored as UTF-8."),
-        valueBase64: z
-          .base64({ error: "must be Base64" })
-          .optional()
-          .describe("Instead of `value`, for any bytes."),
+        valueBase64: base64Text.optional().describe("Instead of `value`, for any bytes."),
         ifRevision: integer(0, Number.MAX_SAFE_INTEGER)
           .optional()
           .describe(`${ifRevision} With 0, only if the key does not exist.`),
@@ -85,7 +82,7 @@ export const keyEndpoints: readonly Endpoint[] = [
       const { caller, params, query, options } = call;
       const { value, valueBase64 = "", ifRevision } = call.body;
       const [store, key] = [stores[params.store], keyFromText(query.key)];
-      const bytes = value === undefined ? Buffer.from(valueBase64, "base64") : Buffer.from(value);
+      const bytes = value === undefined ? readBase64(valueBase64)! : Buffer.from(value);
       const limits = {
         name: store.nameOf(key),
         ifRevision,

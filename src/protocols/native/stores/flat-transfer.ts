@@ -1,5 +1,6 @@
 /** Export and import of etcd's and Consul's keys. */
 
+import { readBase64 } from "../../../base/lib/base64.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { needsOfProviderKey } from "../../../serving/access/command-rights.ts";
 import { keyResource } from "../../../serving/access/key-resources.ts";
@@ -26,7 +27,7 @@ function flatTransfer(
       return { valueBase64: Buffer.from(store.valueOf(stored)).toString("base64") };
     },
     write: (caller, key, content, present) => {
-      const [name, value] = [store.nameOf(key), Buffer.from(content.valueBase64, "base64")];
+      const [name, value] = [store.nameOf(key), readBase64(content.valueBase64)!];
       const put = {
         ...putKeepingLease(caller, { name, key, value }, present),
         value: pack(value, content, present),

@@ -1,5 +1,6 @@
 /** Export and import of persistent keys, for all stores. */
 
+import { readBase64 } from "../../../base/lib/base64.ts";
 import type { ExportedKey, Json } from "../../../api/types.ts";
 import { shorten } from "../../../base/lib/characters.ts";
 import { partlyApplied, RollcallError } from "../../../base/lib/errors.ts";
@@ -212,6 +213,6 @@ function fingerprint({
   isNull = false,
 }: Content): string {
   const entries = acl?.map(({ permissions, scheme, id }) => `${permissions} ${scheme} ${id}`);
-  const value = Buffer.from(valueBase64, "base64").toString("base64");
+  const value = readBase64(valueBase64)!.toString("base64");
   return JSON.stringify([flags, [...new Set(entries ?? ["31 world anyone"])], isContainer, isNull]) + value;
 }

@@ -1,5 +1,6 @@
 /** Export and import of ZooKeeper's nodes. A token has the same rights as at ZooKeeper's port. */
 
+import { readBase64 } from "../../../base/lib/base64.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { JuteWriter } from "../../../base/lib/jute.ts";
 import { keyResource } from "../../../serving/access/key-resources.ts";
@@ -75,10 +76,10 @@ function contentOf(caller: Caller, stored: Key): Content {
 
 function write(caller: Caller, key: string, content: Content, present: Key | null): Change {
   const { acl = open, isContainer = false, isNull = false } = content;
-  const [path, value] = [fromByteString(key), Buffer.from(content.valueBase64, "base64")];
+  const [path, value] = [fromByteString(key), readBase64(content.valueBase64)!];
   if (isNull && value.length > 0)
     throw new RollcallError("invalid_argument", "With isNull, its value must be empty.");
-  const described = instanceToPut("zookeeper", path.slice(1), value, false);
+  const described = instanceToPut("zookeeper", path.slice(1), value);
   const instance = announcedBy(caller, { name: nodeName(path), lease: "", instance: described });
   mustSee(caller, path);
   mustWrite(caller, path, instance);

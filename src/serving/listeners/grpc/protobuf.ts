@@ -5,6 +5,7 @@
  */
 
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { readBase64 } from "../../../base/lib/base64.ts";
 import { itemsPerStep, type Steps } from "../../../base/lib/steps.ts";
 
 /** The type of a field. */
@@ -247,10 +248,9 @@ export const bytes: Kind<Uint8Array> = {
   write: (writer, value) => writer.bytes(value),
   toJson: (value) => Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64"),
   fromJson: (json) => {
-    // The command `base64` breaks its lines, and Go's decoder accepts that.
-    if (typeof json !== "string" || !/^[\w+/-]*={0,2}$/.test(json.replaceAll(/[\r\n]/g, "")))
-      throw new Error("not valid base64");
-    return Buffer.from(json, "base64");
+    const read = typeof json === "string" ? readBase64(json, "loose") : null;
+    if (read === null) throw new Error("not valid base64");
+    return read;
   },
 };
 

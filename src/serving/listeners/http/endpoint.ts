@@ -176,7 +176,8 @@ export function read<Json, Params extends ParameterShape = None, Query extends P
     keepsResult: false,
     choosesFreshness: true,
     handle: async (call) => {
-      const [checked, level] = check(call);
+      const [checked, given] = check(call);
+      const level = withDefaultLevel(given, endpoint.policy);
       call.exchange.server.core.mustBeRunning();
       if (kind === "read" || isLevelRequested(level)) await awaitLevel(checked.caller, level);
       return endpoint.handle(Object.assign(checked, { level }));
@@ -305,12 +306,19 @@ function checkerOf<
 
 type ReadLevel = Parameters<typeof readParameters>;
 
+/** Discovery must go on without a quorum. A key may be a lock or a switch, so its reader must ask for a stale read. */
+function withDefaultLevel(level: ReadLevel, { scope }: Policy): ReadLevel {
+  const isStore = scope === "keys" || scope === "configurations";
+  if (!isStore || level.consistency !== undefined || isLevelRequested(level)) return level;
+  return { ...level, consistency: "linearizable" };
+}
+
 function isLevelRequested({ consistency, minRevision, maxStaleMs }: ReadLevel): boolean {
   return consistency === "linearizable" || minRevision !== undefined || maxStaleMs !== undefined;
 }
 
 function awaitLevel(caller: Caller, level: ReadLevel): Promise<void> {
-  const { consistency, waitMs, maxStaleMs = null } = level;
+  const { consistency = "local", waitMs, maxStaleMs = null } = level;
   const minRevision = revisionIn(caller.member.clusterId, level.minRevision);
   return caller.read({ consistency, minRevision, waitMs, maxStaleMs });
 }

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { withDefaultRules } from "../../../api/default-rules.ts";
 import { shorten } from "../../../base/lib/characters.ts";
 import type { FieldError, RollcallError } from "../../../base/lib/errors.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
@@ -74,9 +75,9 @@ export const writeParameters = {
 /** Every read takes these: how fresh the response must be. */
 export const readParameters = {
   consistency: oneOf(["local", "linearizable"])
-    .default("local")
+    .optional()
     .describe(
-      "`local`: what this member has applied. `linearizable`: includes every write that was acknowledged before this request.",
+      "`local`: what this member has applied. `linearizable`: includes every write that was acknowledged before this request. Default: `linearizable` for keys and configurations, unless `minRevision` or `maxStaleMs` is given. Otherwise `local`.",
     ),
   minRevision: revisionCursor
     .optional()
@@ -157,7 +158,7 @@ export function parseNamed<Parsed>(
   schema: z.ZodType<Parsed>,
   errors: FieldError[],
 ): Parsed | null {
-  const parsed = schema.safeParse(given);
+  const parsed = schema.safeParse(given, withDefaultRules);
   if (parsed.success) return parsed.data;
   const found = fieldErrors(parsed.error, given);
   errors.push(...found.map(({ pointer, detail }) => ({ pointer: pointer.split("/")[1] ?? "", detail })));
