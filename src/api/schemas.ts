@@ -4,7 +4,6 @@
  */
 
 import { z } from "zod";
-import { readBase64 } from "../base/lib/base64.ts";
 import { endingReasons } from "../base/lib/ending-reasons.ts";
 import { accessRights } from "../base/lib/access-token.ts";
 import { auditActions } from "../base/lib/audit.ts";
@@ -1127,14 +1126,10 @@ export const aclEntry = z
     id: wellFormed.describe("The identity within the scheme."),
   })
   .meta({ id: "AclEntry" });
-export const base64Text = z
-  .string("must be Base64")
-  .refine((text) => readBase64(text) !== null, "must be Base64")
-  .meta({ format: "base64", contentEncoding: "base64" });
 export const exportedKey = z
   .strictObject({
     key: wellFormed.min(1, "must not be empty").describe(listedKey.shape.key.description!),
-    valueBase64: base64Text.describe("The value."),
+    valueBase64: z.base64("must be Base64").describe("The value."),
     flags: z
       .string()
       .regex(/^(?:0|[1-9]\d{0,19})$/, "must be a decimal number")

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { readBase64 } from "../../base/lib/base64.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import { instanceStatuses } from "../../state/registry/model.ts";
 import {
@@ -39,6 +40,11 @@ export function text(max: number, min = 1): z.ZodString {
     .max(max, { error: rule })
     .refine((value) => value.isWellFormed(), { error: "must be valid Unicode" });
 }
+
+export const base64Text = z
+  .string({ error: "must be Base64" })
+  .refine((given) => readBase64(given) !== null, { error: "must be Base64" })
+  .meta({ format: "base64", contentEncoding: "base64" });
 
 export function pattern(regex: RegExp, rule: string): z.ZodString {
   return z.string({ error: rule }).regex(regex, { error: rule });

@@ -26,10 +26,11 @@ test.each([
   expect(used.filter((name) => !known.has(name))).toEqual([]);
 });
 
-test("kubernetes.yaml sets what the chart sets, apart from the optional backups", () => {
+test("kubernetes.yaml sets what the chart sets, apart from the optional DNS and backups", () => {
   const variables = (file: string): string[] => read(file).match(/\bROLLCALL_\w+, value: .*/g) ?? [];
   expect(variables("chart/templates/rollcall.yaml")).toEqual([
     ...variables("kubernetes.yaml"),
+    expect.stringMatching(/^ROLLCALL_DNS_READS, value: {{ required/),
     "ROLLCALL_BACKUP_DIR, value: /backups }",
   ]);
 });

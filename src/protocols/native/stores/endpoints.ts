@@ -3,7 +3,7 @@
 import { isUtf8 } from "node:buffer";
 import { readBase64 } from "../../../base/lib/base64.ts";
 import type { ListedKey } from "../../../api/types.ts";
-import { base64Text, keyChanged, keyPage, keyWithValue } from "../../../api/schemas.ts";
+import { keyChanged, keyPage, keyWithValue } from "../../../api/schemas.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import type { Key } from "../../../state/keyspace/model.ts";
 import { keyStoreNames, type KeyStoreName } from "../../../api/key-stores.ts";
@@ -15,7 +15,7 @@ import {
   integerParameter,
   pageParameters,
 } from "../../../serving/listeners/http/parameters.ts";
-import { integer, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
+import { base64Text, integer, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
 import { policies } from "../../../serving/policy.ts";
 import { repeatIdOf } from "../../../serving/writes/repeats.ts";
 import { consulStore, etcdStore } from "./flat-stores.ts";

@@ -2,7 +2,7 @@
 
 import { importedKeysMax, keyStoreNames, type KeyStoreName } from "../../../api/key-stores.ts";
 import { aclEntry, exportedKey, keyExport, keyImport } from "../../../api/schemas.ts";
-import { listOf, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
+import { base64Text, listOf, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
 import { body, bodySizes } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { flagParameter } from "../../../serving/listeners/http/parameters.ts";
@@ -24,6 +24,7 @@ const params = { store: oneOf(keyStoreNames) };
 /** The fields of an exported key. Unlike a response, a request may have no others. */
 const keyToImport = strict({
   ...exportedKey.shape,
+  valueBase64: base64Text.describe(exportedKey.shape.valueBase64.description!),
   acl: strict(aclEntry.shape)
     .meta({ id: "AclEntryToImport" })
     .array()
