@@ -1,7 +1,7 @@
 /** Parses and validates JSON from clients, within bounds. */
 
 import type { z } from "zod";
-import { withDefaultRules } from "../../api/default-rules.ts";
+import { withDefaultRules } from "./default-rules.ts";
 import { withWholeCharacters } from "../../base/lib/characters.ts";
 import { fieldErrors, invalidArgument } from "./invalid.ts";
 import { scanJson, type JsonRules } from "./json-scan.ts";

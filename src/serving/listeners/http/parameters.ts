@@ -4,7 +4,7 @@
  */
 
 import { z } from "zod";
-import { withDefaultRules } from "../../../api/default-rules.ts";
+import { withDefaultRules } from "../../input/default-rules.ts";
 import { shorten } from "../../../base/lib/characters.ts";
 import type { FieldError, RollcallError } from "../../../base/lib/errors.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";

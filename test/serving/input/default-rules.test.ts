@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { parseWith } from "../../src/serving/input/json.ts";
+import { parseWith } from "../../../src/serving/input/json.ts";
 
 test.each<[string, z.ZodType, unknown]>([
   ["is missing; it must be an object", z.object({}), undefined],
