@@ -1,11 +1,14 @@
 /** The Helm chart, with the real Helm. */
 
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { expect, test, type TestContext } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { readConfig } from "../../src/base/config/read-config.ts";
+import { nobody } from "../cli/fake-api.ts";
+import { serve } from "../protocols/native/harness.ts";
 import { needs } from "../support/needs.ts";
 import { startKubernetes, type Json } from "./links/kube-apiserver.ts";
 
@@ -287,8 +290,36 @@ async function startHelm(context: TestContext) {
       ],
       { env, stdio: "pipe" },
     );
-  return { ask, upgrade };
+  const hooks = (): string => execFileSync("helm", ["get", "hooks", "rollcall"], { env, encoding: "utf8" });
+  return { ask, upgrade, hooks };
 }
+
+test("a rollback is refused only if its rollout would take the quorum", async (context) => {
+  const { ask, upgrade, hooks } = await startHelm(context);
+  await ask("POST", "/api/v1/namespaces/default/secrets", { metadata: { name: "rollcall" } });
+  upgrade("members=3");
+  const job = parseAllDocuments(hooks())[0]!.toJS();
+  expect(job.metadata.annotations["helm.sh/hook"]).toBe("pre-rollback");
+  await ask("POST", "/apis/batch/v1/namespaces/default/jobs", job);
+  const [shell, ...args] = job.spec.template.spec.containers[0].command as [string, ...string[]];
+  expect(args.slice(3)).toEqual(
+    [0, 1, 2].map((i) => `https://rollcall-${i}.rollcall-members.default.svc:7401`),
+  );
+
+  const [up, down] = [(await serve()).url, await nobody()];
+  const env = { ...process.env, PATH: `${deploy}/..:${process.env["PATH"]}` };
+  const check = (...urls: readonly string[]) =>
+    promisify(execFile)(shell, [...args.slice(0, 3), ...urls], { env });
+  await expect(check(down, up, up)).rejects.toMatchObject({ stdout: expect.stringContaining("--no-hooks") });
+  await expect(check(up, down, up)).rejects.toMatchObject({ code: 1 });
+  for (const urls of [
+    [up, up, up],
+    [up, up, down],
+    [down, down, up],
+    [down, up, up, up, up],
+  ])
+    await check(...urls);
+});
 
 test("an upgrade adds DNS with both protocols, and stops members only once their removal is confirmed", async (context) => {
   const { ask, upgrade } = await startHelm(context);
