@@ -16,10 +16,12 @@ test("the console of a backup shows its instances, and says that it is a backup"
     ttlMs: 600_000,
   });
   await rollcall(["backup", file, "--server", member.clientUrl]);
-  const { url } = await servedBackup(file);
+  const { url, token } = await servedBackup(file);
   // Opened last, so that it closes before its server does.
   const page = await openPage(context);
   await page.goto(url);
+  await page.getByLabel("Token", { exact: true }).fill(token);
+  await page.getByRole("button", { name: "Log in" }).click();
   await page.getByRole("link", { name: /^web/ }).click();
   await expectShown(page.getByRole("button", { name: /a1/ }));
   await expectShown(page.getByText(/This is a read-only backup from/));

@@ -7,6 +7,7 @@ import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
 import { timeAndAge } from "../../cluster/storage/disaster/age.ts";
 import { readBackup } from "../../cluster/storage/disaster/backup-file.ts";
 import { serveBackup, type BackupServer } from "../../member/from-backup/backup-server.ts";
+import { newToken } from "../access/token-file.ts";
 import { print } from "../output/output.ts";
 import { whileReading } from "../output/progress.ts";
 import { orFailure } from "../recovery/storage-failures.ts";
@@ -22,9 +23,11 @@ async function start(file: string, port: number): Promise<BackupServer> {
   const backup = await orFailure(() =>
     whileReading("Reading", (onProgress) => readBackup(file, { onProgress })),
   );
+  const { token, sha256 } = newToken();
   const server = await serveBackup(
     backup,
     port,
+    sha256,
     createLogger({ level: "error", format: "pretty", fields: {} }),
   );
   const { savedAtMs } = backup.header;
@@ -34,13 +37,13 @@ async function start(file: string, port: number): Promise<BackupServer> {
   ${file}${age}: ${counted(instances, "instance")} and ${counted(keys, "key")} at revision ${revision}.
 
   The console: ${server.url}
+  The token:   ${token}
 
-  The backup is read-only. It needs no token, so every user of this machine can read it.
+  The backup is read-only, and takes only this token. Try, in a new terminal:
 
-  Try, in another terminal:
-
-    ${rollcall} services --server ${server.url}
-    ${rollcall} keys list --server ${server.url}
+    export ROLLCALL_SERVER=${server.url} ROLLCALL_CA_FILE= ROLLCALL_TOKEN=${token}
+    ${rollcall} services
+    ${rollcall} keys list
 
   Ctrl-C stops it.
 `);

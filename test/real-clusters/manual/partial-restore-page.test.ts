@@ -13,8 +13,11 @@ test("the drill brings back a prefix and a configuration, on three members with 
 
   const [, file] = /^rollcall dev --from (\S+)$/.exec(serve!.body.trim())!;
   const [path, ...variables] = (await site.run(`realpath ${file}; env | grep ^ROLLCALL_`)).split("\n");
-  const { url } = await servedBackup(path!, variables.join(" "));
-  const here = steps.map((step) => ({ ...step, body: step.body.replaceAll("http://127.0.0.1:7701", url) }));
+  const { url, token } = await servedBackup(path!, variables.join(" "));
+  const here = steps.map((step) => ({
+    ...step,
+    body: step.body.replaceAll("http://127.0.0.1:7701", url).replaceAll("BACKUP_TOKEN", token),
+  }));
   await site.follow(here.slice(0, 2));
   const values = "for key in drill/limit drill/colour later; do rollcall keys get consul $key; echo; done";
   expect(await site.run(values)).toBe("20\nred\nkept\n");

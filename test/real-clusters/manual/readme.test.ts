@@ -131,8 +131,8 @@ test("the README's first screen registers, renews and discovers, through a dead 
   expect(await run(ofKind("restarted", readme)[0]!.commands[0]!)).toMatch(/^a1\t127\.0\.0\.1:3000\tup\t/m);
 
   await run(`./scripts/rollcall backup ${data}/readme.backup`);
-  const { url } = await servedBackup(`${data}/readme.backup`);
-  expect(await run(`./scripts/rollcall instances web --server ${url}`)).toMatch(
+  const { url, token } = await servedBackup(`${data}/readme.backup`);
+  expect(await run(`./scripts/rollcall instances web --server ${url} --token=${token}`)).toMatch(
     /^a1\t127\.0\.0\.1:3000\tup\t/m,
   );
 });

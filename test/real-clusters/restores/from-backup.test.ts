@@ -28,6 +28,10 @@ test("a served backup calls nobody, expires nothing and writes nothing, whatever
   await register("short", { ttlMs: 5_000 });
   // On a busy machine, the command can take longer than the TTL.
   const renewals = setInterval(() => void register("short", { ttlMs: 5_000 }), 1_000);
+  const admits = (line: string) => rollcall(...line.split(" "), "-s", member.clientUrl);
+  expect(await admits("anonymous set --read keys services --networks 127.0.0.0/8")).toMatchObject({
+    status: 0,
+  });
   await rollcall("backup", file, "-s", member.clientUrl).finally(() => clearInterval(renewals));
   await cluster.request(member, "DELETE", `${instances}/probed`);
 
@@ -37,7 +41,8 @@ test("a served backup calls nobody, expires nothing and writes nothing, whatever
     `ROLLCALL_SERVER=http://127.0.0.1:${port} ROLLCALL_JOIN=http://127.0.0.1:${port} ROLLCALL_TOKEN=secret`,
     `ROLLCALL_LISTEN=127.0.0.1:${port} ROLLCALL_CONFIG=${empty}/rollcall.json`,
   ];
-  const { url, terminal } = await servedBackup(file, variables.join(" "));
+  const { url, token, terminal } = await servedBackup(file, variables.join(" "));
+  const at = ["-s", url, "--token", token];
   calls = 0;
   // The running member shows when a whole TTL has passed.
   await register("clock", { ttlMs: 5_000 });
@@ -45,20 +50,23 @@ test("a served backup calls nobody, expires nothing and writes nothing, whatever
     .poll(async () => (await cluster.request(member, "GET", `${instances}/clock`)).status)
     .toBe(404);
   await terminal.printed("the state of 20");
+  // Neither do the grants in the backup count.
+  for (const stranger of ["", "secret"])
+    expect(await rollcall("keys", "list", "-s", url, "--token", stranger)).toMatchObject({ status: 7 });
   const exported = join(cluster.folder, "keys.json");
-  expect(await rollcall("keys", "export", "etcd", "large", exported, "-s", url)).toMatchObject({ status: 0 });
+  expect(await rollcall("keys", "export", "etcd", "large", exported, ...at)).toMatchObject({ status: 0 });
   for (const write of [
     `keys import etcd ${exported}`,
     "keys put etcd a 1",
     "deregister web/short",
     "renew web/short",
   ])
-    expect(await rollcall(...write.split(" "), "-s", url)).toMatchObject({
+    expect(await rollcall(...write.split(" "), ...at)).toMatchObject({
       status: 4,
       noted: expect.stringContaining("read-only"),
     });
-  expect((await rollcall("instances", "web", "-s", url)).printed).toMatch(/^probed\t.*\nshort\t.*\tup\t/m);
-  expect((await rollcall("doctor", "-s", url)).printed).toContain("read-only backup");
+  expect((await rollcall("instances", "web", ...at)).printed).toMatch(/^probed\t.*\nshort\t.*\tup\t/m);
+  expect((await rollcall("doctor", ...at)).printed).toContain("read-only backup");
   expect((await rollcall("doctor", "-s", member.clientUrl)).printed).not.toContain("read-only backup");
   expect({ calls, files: readdirSync(empty) }).toEqual({ calls: 0, files: [] });
   terminal.signal("SIGINT");

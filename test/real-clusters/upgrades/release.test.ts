@@ -230,7 +230,10 @@ test.each(
     const rollcall = (line: string): Promise<string> =>
       command(program, "--server", clientUrl, ...line.split(" "));
     await rollcall("register web a1 --host 10.0.0.1 --port 80 --ttl 1h --tag blue");
-    await rollcall("drain web a1 --reason repair");
+    // The first releases do not report the consumers that poll.
+    await rollcall("drain web a1 --reason repair").catch((error: unknown) => {
+      if (clients !== "today" || !String(error).includes("It is not known wh")) throw error;
+    });
     expect(await rollcall("instances web --status any")).toContain("draining");
     await rollcall("undrain web a1");
     await rollcall("override web a1 --weight 3 --reason test");
@@ -267,14 +270,17 @@ test.each(releaseNames)("a backup of the %s release is served and restored by to
   const stored = await readAll(addressesOf(member), holders);
   const file = join(cluster.folder, "backup");
   await command(earlier.program, "--server", member.clientUrl, "backup", file);
-  const { url } = await servedBackup(file);
+  const { url, token } = await servedBackup(file);
+  const headers = { authorization: `Bearer ${token}` };
   const services = async (server: string): Promise<readonly string[]> => {
-    const found = (await (await fetch(`${server}/v1/services`)).json()) as Json<"services">;
+    const found = (await (
+      await fetch(`${server}/v1/services`, server === url ? { headers } : {})
+    ).json()) as Json<"services">;
     return found.services.map((one) => `${one.name}: ${one.instances.total}`);
   };
   expect(await services(url)).toEqual(await services(member.clientUrl));
   for (const store of keyStoreNames) {
-    const exported = await (await fetch(`${url}/v1/keys/${store}/export`)).json();
+    const exported = await (await fetch(`${url}/v1/keys/${store}/export`, { headers })).json();
     expect(exported).toHaveProperty("keys.0.valueBase64");
   }
   await member.kill();

@@ -8,5 +8,6 @@ export async function servedBackup(file: string, variables = "") {
   const base = await freePortRun([1]);
   const terminal = new ShellProcess(`env ${variables} ./scripts/rollcall dev --from ${file} --port ${base}`);
   await terminal.printed("Ctrl-C stops it");
-  return { url: `http://127.0.0.1:${base + 1}`, terminal };
+  const token = /The token: +(\S+)/.exec(terminal.output)![1]!;
+  return { url: `http://127.0.0.1:${base + 1}`, token, terminal };
 }
