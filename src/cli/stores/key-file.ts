@@ -6,6 +6,7 @@ import { keyStoreNames, type KeyStoreName } from "../../api/key-stores.ts";
 import { keyAsText, keyFromText } from "../../api/key-text.ts";
 import type { ExportedKey } from "../../api/types.ts";
 import { parseJsonFile, type JsonFile } from "../../base/config/json-file.ts";
+import { readBase64 } from "../../base/lib/base64.ts";
 import { decodeText } from "../../base/lib/decode-text.ts";
 
 export function encodeKeyFile(store: KeyStoreName, keys: readonly ExportedKey[]): Buffer {
@@ -33,7 +34,13 @@ function consulEntry({ key, flags = "0", valueBase64 }: ExportedKey): string {
 
 const text = z.string("must be a string").refine((given) => given.isWellFormed(), "must be valid Unicode");
 const name = text.min(1, "must not be empty");
-const base64 = z.base64("must be a string in Base64");
+const base64Rule = "must be a string in Base64";
+/** The result has no line breaks. */
+const base64 = z.string(base64Rule).transform((given, context) => {
+  const bytes = readBase64(given);
+  if (bytes === null) context.addIssue(base64Rule);
+  return bytes?.toString("base64") ?? "";
+});
 const flag = z.boolean("must be true or false").optional();
 const flagsRule = "must be a whole number of at most 64 bits";
 const onlyDefault = z.enum(["", "default"], 'must be "default", because keys have no other').optional();
@@ -48,13 +55,21 @@ const object = <Shape extends z.ZodRawShape>(shape: Shape) =>
 
 const consulKey = object({
   key: name,
-  flags: z.number(flagsRule).optional(),
-  value: base64.nullable(),
-  keyBase64: base64.min(1, "must not be empty").optional(),
+  flags: z.number(flagsRule).nullish(),
+  value: base64.nullish(),
+  keyBase64: base64.optional(),
   // Consul Enterprise writes these.
   namespace: onlyDefault,
   partition: onlyDefault,
+  // A response of GET /v1/kv has these, and an import carries none over.
+  lockIndex: z.unknown().optional(),
+  createIndex: z.unknown().optional(),
+  modifyIndex: z.unknown().optional(),
+  session: z.unknown().optional(),
 });
+
+/** Consul ignores the case of field names. */
+const consulFields = new Map(Object.keys(consulKey.shape).map((field) => [field.toLowerCase(), field]));
 
 const aclEntry = object({ permissions: z.int32("must be a whole number"), scheme: text, id: text });
 
@@ -66,7 +81,17 @@ const ownKey = object({
   isNull: flag,
 });
 
-const ownFile = z.object({ store: z.enum(keyStoreNames).exclude(["consul"]), keys: z.array(z.unknown()) });
+const ownFile = z.object({
+  store: z.enum(keyStoreNames).exclude(["consul"], 'must be "etcd" or "zookeeper", in lower case'),
+  keys: z.array(z.unknown(), "must be a list"),
+});
+
+const forms = {
+  consul: '[{"key": "a", "value": "BASE64"}], as consul kv export writes it',
+  etcd: '{"store": "etcd", "keys": [{"key": "a", "valueBase64": "BASE64"}]}, as keys export writes it',
+  zookeeper:
+    '{"store": "zookeeper", "keys": [{"key": "/a", "valueBase64": "BASE64"}]}, as keys export writes it',
+} satisfies Record<KeyStoreName, string>;
 
 type Path = readonly (string | number)[];
 
@@ -75,8 +100,10 @@ export function decodeKeyFile(store: KeyStoreName, bytes: Uint8Array): readonly 
   const file = parse(decodeText(bytes));
   const found = Array.isArray(file.value)
     ? { store: "consul", keys: file.value as unknown[] }
-    : ownFile.safeParse(file.value).data;
-  if (found === undefined) throw new Error("it is not a file of keys export, or of consul kv export");
+    : file.sourceOf("store") === undefined
+      ? undefined
+      : checked(file, [], ownFile, file.value);
+  if (found === undefined) throw new Error(`it must have the form ${forms[store]}`);
   if (found.store !== store) throw new Error(`it is for the store ${found.store}, and not for ${store}`);
   const seen = new Set<string>();
   return found.keys.map((given, i) => {
@@ -106,23 +133,40 @@ function parse(content: string): JsonFile {
 }
 
 function fromConsul(file: JsonFile, path: Path, given: unknown): ExportedKey {
-  const { key, keyBase64, value } = checked(file, path, consulKey, given);
+  const isObject = typeof given === "object" && given !== null && !Array.isArray(given);
+  const fields = isObject ? Object.entries(given) : [];
+  const fieldOf = (written: string): string => consulFields.get(written.toLowerCase()) ?? written;
+  const spellings = new Map(fields.map(([written]) => [fieldOf(written), written]));
+  if (spellings.size < fields.length) throw mistake(file, path, "a field is repeated in another case");
+  const entry = isObject
+    ? Object.fromEntries(fields.map(([written, value]) => [fieldOf(written), value]))
+    : given;
+  const { key, keyBase64, value, flags: number } = checked(file, path, consulKey, entry, spellings);
   // A number holds only 53 of the 64 bits.
-  const flags = file.sourceOf(...path, "flags") ?? "0";
+  const flagsPath = [...path, spellings.get("flags") ?? "flags"];
+  const flags = number == null ? "0" : file.sourceOf(...flagsPath)!;
   if (!/^\d+$/.test(flags) || BigInt(flags) >= 2n ** 64n)
-    throw mistake(file, [...path, "flags"], `flags ${flagsRule}`);
+    throw mistake(file, flagsPath, `flags ${flagsRule}`);
   const bytes = keyBase64 === undefined ? Buffer.from(key) : Buffer.from(keyBase64, "base64");
   if (bytes.toString() !== key) throw mistake(file, path, "key and keyBase64 name different keys");
   return { key: keyAsText(bytes.toString("latin1")), valueBase64: value ?? "", flags };
 }
 
-function checked<Value>(file: JsonFile, path: Path, schema: z.ZodType<Value>, given: unknown): Value {
+/** `spellings`: how the file writes the fields of the schema. */
+function checked<Value>(
+  file: JsonFile,
+  path: Path,
+  schema: z.ZodType<Value>,
+  given: unknown,
+  spellings?: ReadonlyMap<string, string>,
+): Value {
   const result = schema.safeParse(given);
   if (result.success) return result.data;
   // An unknown field comes last, and explains a missing one.
   const issue = result.error.issues.at(-1)!;
-  const place = [...path, ...(issue.path as Path)];
-  const subject = issue.path.join(".") || "the entry";
+  const below = (issue.path as Path).map((part) => spellings?.get(String(part)) ?? part);
+  const place = [...path, ...below];
+  const subject = below.join(".") || "the entry";
   if (file.sourceOf(...place) === undefined) throw mistake(file, path, `${subject} is missing`);
   throw mistake(file, place, `${subject} ${issue.message}`);
 }
