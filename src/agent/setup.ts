@@ -72,6 +72,11 @@ export function setupOf(flags: AgentFlags, settings: Settings): Setup {
   const plain = flags.server.filter((url) => url.startsWith("http:"));
   if (settings.requiresTls && plain.length > 0)
     problems.add(`The files ask for TLS to the servers, but --server has ${plain[0]}. Use https://.`);
+  const caFile = flags.caFile || settings.caFile || null;
+  if (!settings.requiresTls && caFile !== null && plain.length > 0)
+    problems.add(
+      `The files name a CA, but tokens would go to ${plain[0]} without TLS. Use https:// in --server, or remove ca_file.`,
+    );
   const token = agentTokenOf(flags.token, settings);
   if (/[^ -~]/.test([token, settings.defaultToken, settings.dnsToken].join("")))
     problems.add("A token has a character that is not printable ASCII.");
@@ -89,17 +94,13 @@ export function setupOf(flags: AgentFlags, settings: Settings): Setup {
     warnings.push("Without --data-dir, a restart loses the services that registered through the API.");
   if (flags.clientNetworks === undefined && [...http, ...dns].some(({ host }) => !isLoopback(host)))
     warnings.push("Containers and other machines are refused until --client-networks names them.");
-  const caFile = flags.caFile || settings.caFile || null;
-  if (caFile !== null && plain.length > 0)
-    warnings.push(`Despite the CA file, tokens go to ${plain[0]} without TLS. Use https:// in --server.`);
   return {
     nodeName,
     address: ["0.0.0.0", "::"].includes(address) ? null : address,
     http,
     dns,
     dataDir,
-    // A validation may have no servers.
-    caFile: plain.length > 0 && plain.length === flags.server.length ? null : caFile,
+    caFile,
     warnings,
   };
 }

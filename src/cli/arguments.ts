@@ -28,12 +28,6 @@ export function collect(value: string, previous: readonly string[] = []): readon
   return [...previous, value];
 }
 
-/** For an option where a second value would silently replace the first. */
-export function once(value: string, previous: string | undefined): string {
-  if (previous === undefined || previous === value) return value;
-  throw new InvalidArgumentError("This option takes one value. Run the command once for each.");
-}
-
 /** For a repeated KEY=VALUE; a value may hold further equals signs. */
 export function collectPair(
   text: string,
@@ -41,7 +35,10 @@ export function collectPair(
 ): Readonly<Record<string, string>> {
   const equals = text.indexOf("=");
   if (equals < 1) throw new InvalidArgumentError("It must be KEY=VALUE.");
-  return { ...previous, [text.slice(0, equals)]: text.slice(equals + 1) };
+  const [key, value] = [text.slice(0, equals), text.slice(equals + 1)];
+  if (Object.hasOwn(previous, key) && previous[key] !== value)
+    throw new InvalidArgumentError(`${key} has another value already.`);
+  return { ...previous, [key]: value };
 }
 
 /** Where a member is reached. */

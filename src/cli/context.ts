@@ -5,15 +5,18 @@ import { Api } from "./requests/api.ts";
 import { HttpTransport } from "../client/cluster/transport.ts";
 import { cleanToken, tokenRule } from "../base/lib/access-token.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
-import type { GlobalOptions } from "./global-options.ts";
+import { caSourceOf, serversOf, type GlobalOptions } from "./global-options.ts";
 import type { Connection } from "./requests/http.ts";
 import { asJson, asText, print, type Style, type Table } from "./output/output.ts";
 import { savedSecret } from "./access/saved-logins.ts";
+import { isTyped } from "./unused-options.ts";
 
 export interface Context {
   readonly api: Api;
   readonly connection: Connection;
   readonly namespace: string;
+  /** With --namespace, and not by default or by a variable. */
+  readonly isNamespaceTyped: boolean;
   readonly style: Style;
   readonly isJson: boolean;
   readonly printTable: <Row>(table: Table<Row>) => void;
@@ -24,13 +27,13 @@ export interface Context {
 /** Without --token, the requests carry the saved login. */
 export function contextOf(command: Command, { hasToken = true } = {}): Context {
   const {
-    server: servers,
     namespace,
     output: format,
     headings: hasHeadings,
     timeout,
     token: given,
   } = command.optsWithGlobals<GlobalOptions>();
+  const servers = serversOf(command);
   const token = hasToken ? (given ?? savedSecret(servers)) : null;
   const clean = token === null ? undefined : cleanToken(token);
   if (clean === null) throw new CommandFailure(exitCodes.usage, `${tokenRule}.`);
@@ -41,13 +44,20 @@ export function contextOf(command: Command, { hasToken = true } = {}): Context {
     // Somebody has asked for it.
     responseBytesMax: Number.POSITIVE_INFINITY,
   });
-  const connection = { servers, timeoutMs: timeout, token: clean ?? null, transport };
+  const connection = {
+    servers,
+    timeoutMs: timeout,
+    token: clean ?? null,
+    transport,
+    ca: caSourceOf(command),
+  };
   const isJson = format === "json";
   const style = { format, hasHeadings, isTerminal: process.stdout.isTTY };
   return {
     api: new Api(connection),
     connection,
     namespace,
+    isNamespaceTyped: isTyped(command, "namespace"),
     style,
     isJson,
     printTable: (table) => print(asText(table, style)),

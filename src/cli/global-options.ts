@@ -7,9 +7,11 @@ import { serverUrls } from "../base/lib/server-urls.ts";
 import { duration } from "./arguments.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { outputFormats, type OutputFormat } from "./output/output.ts";
+import { isTyped } from "./unused-options.ts";
 
 export interface GlobalOptions {
-  readonly server: readonly string[];
+  /** As it was given. `serversOf` has the URLs. */
+  readonly server: string;
   readonly namespace: string;
   readonly output: OutputFormat;
   readonly headings: boolean;
@@ -18,7 +20,7 @@ export interface GlobalOptions {
   readonly caFile?: string;
 }
 
-const usualServers = ["http://127.0.0.1:7401", "http://127.0.0.1:7402", "http://127.0.0.1:7403"];
+const usualServers = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403";
 
 export function addGlobalOptions(program: Command): void {
   program
@@ -45,7 +47,11 @@ export function addGlobalOptions(program: Command): void {
         .default(10_000, "10s"),
     )
     .addOption(new Option("--token <token>", "the access token").env("ROLLCALL_TOKEN"))
-    .addOption(new Option("--ca-file <file>", "a CA to trust, in PEM").env("ROLLCALL_CA_FILE"));
+    .addOption(
+      new Option("--ca-file <file>", "a CA to trust, in PEM; the members must then have TLS").env(
+        "ROLLCALL_CA_FILE",
+      ),
+    );
 }
 
 /** Every connection of this process trusts the CA from now on, also those of the client library. */
@@ -64,9 +70,25 @@ export function trustCa(file: string): void {
   }
 }
 
-function servers(text: string): readonly string[] {
+/** The option or variable that names a CA, if one does. */
+export function caSourceOf(command: Command): string | undefined {
+  if (command.optsWithGlobals<GlobalOptions>().caFile === undefined) return undefined;
+  return isTyped(command, "caFile") ? "--ca-file" : "ROLLCALL_CA_FILE";
+}
+
+/** Throws a CommandFailure if a CA is named, and a member would be asked without TLS. */
+export function serversOf(command: Command): readonly string[] {
   try {
-    return serverUrls(text);
+    return serverUrls(command.optsWithGlobals<GlobalOptions>().server, caSourceOf(command));
+  } catch (error) {
+    throw new CommandFailure(exitCodes.usage, (error as Error).message);
+  }
+}
+
+function servers(text: string): string {
+  try {
+    serverUrls(text);
+    return text;
   } catch (error) {
     throw new InvalidArgumentError((error as Error).message);
   }

@@ -12,6 +12,7 @@ import { refuseEmptyValues } from "./empty-values.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { commandThatShows, nounNames, preferredArguments, preferredWords, verbs } from "./grammar.ts";
 import { note, print } from "./output/output.ts";
+import { isUsedBy, refuseSecondValues, refuseUnusedGlobals } from "./unused-options.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 
 interface CommandFile {
@@ -21,15 +22,10 @@ interface CommandFile {
 
 interface Entry {
   readonly summary: string;
-  /** The global options that have no effect on this command. */
-  readonly ignores?: readonly (keyof GlobalOptions)[];
   readonly load: () => Promise<CommandFile>;
 }
 
 type Groups = Readonly<Record<string, Readonly<Record<string, Entry>>>>;
-
-/** For the commands that ask no member. */
-const clusterOptions = ["server", "namespace", "timeout", "token"] as const;
 
 /** The help gives each of these a line. */
 const everyday: Groups = {
@@ -40,14 +36,9 @@ const everyday: Groups = {
       load: () => import("./commands/instances.ts"),
     },
     consumers: { summary: "lists who discovers a service", load: () => import("./commands/consumers.ts") },
-    namespaces: {
-      summary: "lists namespaces",
-      ignores: ["namespace"],
-      load: () => import("./commands/namespaces.ts"),
-    },
+    namespaces: { summary: "lists namespaces", load: () => import("./commands/namespaces.ts") },
     keys: {
       summary: "reads and changes etcd, ZooKeeper and Consul keys",
-      ignores: ["namespace"],
       load: () => import("./commands/keys.ts"),
     },
     configurations: {
@@ -56,26 +47,19 @@ const everyday: Groups = {
     },
     members: {
       summary: "lists, adds, promotes, removes and replaces members",
-      ignores: ["namespace"],
       load: () => import("./commands/members.ts"),
     },
-    clients: {
-      summary: "lists who uses the cluster",
-      ignores: ["namespace"],
-      load: () => import("./commands/clients.ts"),
-    },
+    clients: { summary: "lists who uses the cluster", load: () => import("./commands/clients.ts") },
     tokens: {
       summary: "lists, adds, rotates and removes tokens",
       load: () => import("./commands/tokens.ts"),
     },
     logins: {
       summary: "lists who is logged in, and ends a person's logins",
-      ignores: ["namespace"],
       load: () => import("./commands/logins.ts"),
     },
     quotas: {
       summary: "limits what a namespace or a token may store",
-      ignores: ["namespace"],
       load: () => import("./commands/quotas.ts"),
     },
     links: {
@@ -84,11 +68,7 @@ const everyday: Groups = {
     },
   },
   "When something is wrong:": {
-    status: {
-      summary: "shows the members and their problems",
-      ignores: ["namespace"],
-      load: () => import("./commands/status.ts"),
-    },
+    status: { summary: "shows the members and their problems", load: () => import("./commands/status.ts") },
     doctor: {
       summary: "diagnoses problems, and says what to do",
       load: () => import("./commands/doctor.ts"),
@@ -102,11 +82,7 @@ const everyday: Groups = {
   "Instances and their traffic:": {
     register: { summary: "registers an instance", load: () => import("./commands/register.ts") },
     renew: { summary: "renews the lease of an instance", load: () => import("./commands/renew.ts") },
-    run: {
-      summary: "runs a program, and keeps it registered",
-      ignores: ["output"],
-      load: () => import("./commands/run.ts"),
-    },
+    run: { summary: "runs a program, and keeps it registered", load: () => import("./commands/run.ts") },
     deregister: { summary: "removes an instance, or many", load: () => import("./commands/deregister.ts") },
     drain: {
       summary: "stops new calls to an instance before you stop it",
@@ -131,45 +107,29 @@ const everyday: Groups = {
 /** The help only names these. */
 const occasional: Groups = {
   "Services:": {
-    watch: {
-      summary: "prints changes as they happen",
-      ignores: ["timeout"],
-      load: () => import("./commands/watch.ts"),
-    },
+    watch: { summary: "prints changes as they happen", load: () => import("./commands/watch.ts") },
     forget: {
       summary: "removes services that have no instances, with their history",
       load: () => import("./commands/forget.ts"),
     },
     agent: {
       summary: "takes the place of Consul's agent on a machine",
-      ignores: ["namespace", "timeout", "output"],
       load: () => import("./commands/agent.ts"),
     },
     bootstrap: {
       summary: "prints an xDS bootstrap file for gRPC or Envoy",
-      ignores: ["server", "timeout"],
       load: () => import("./commands/bootstrap.ts"),
     },
   },
   "Teams:": {
     login: {
       summary: "logs in as yourself, with a browser or a JWT",
-      ignores: ["namespace"],
       load: () => import("./commands/login.ts"),
     },
-    logout: {
-      summary: "ends your login",
-      ignores: ["namespace"],
-      load: () => import("./commands/logout.ts"),
-    },
-    usage: {
-      summary: "shows who stores how much",
-      ignores: ["namespace"],
-      load: () => import("./commands/usage.ts"),
-    },
+    logout: { summary: "ends your login", load: () => import("./commands/logout.ts") },
+    usage: { summary: "shows who stores how much", load: () => import("./commands/usage.ts") },
     audit: {
       summary: "shows who changed keys, tokens, settings and members",
-      ignores: ["namespace"],
       load: () => import("./commands/audit.ts"),
     },
     anonymous: {
@@ -178,80 +138,54 @@ const occasional: Groups = {
     },
   },
   "The cluster:": {
-    transfer: {
-      summary: "transfers leadership",
-      ignores: ["namespace"],
-      load: () => import("./commands/transfer.ts"),
-    },
+    transfer: { summary: "transfers leadership", load: () => import("./commands/transfer.ts") },
     holds: {
       summary: "shows why expiry is held, releases held instances, or turns holds off",
-      ignores: ["namespace"],
       load: () => import("./commands/holds.ts"),
     },
     wait: {
       summary: "waits until a member is ready or can be stopped, or there is a leader",
-      ignores: ["namespace"],
       load: () => import("./commands/wait.ts"),
     },
     check: {
       summary: "exits with status 0 if such a condition holds now, otherwise with 1",
-      ignores: ["namespace"],
       load: () => import("./commands/check.ts"),
     },
     backup: {
       summary: "saves a backup of the cluster to a file",
-      ignores: ["namespace"],
       load: () => import("./commands/backup.ts"),
     },
   },
   "Run members:": {
     dev: {
       summary: "runs a cluster on this machine, or serves a backup",
-      ignores: [...clusterOptions, "output"],
       load: () => import("./commands/dev.ts"),
     },
-    serve: {
-      summary: "runs one member in the foreground",
-      ignores: [...clusterOptions, "output"],
-      load: () => import("./commands/serve.ts"),
-    },
+    serve: { summary: "runs one member in the foreground", load: () => import("./commands/serve.ts") },
     certificates: {
       summary: "creates certificates and the administrator's token",
-      ignores: clusterOptions,
       load: () => import("./commands/certificates.ts"),
     },
-    options: {
-      summary: "lists the options of serve",
-      ignores: clusterOptions,
-      load: () => import("./commands/options.ts"),
-    },
+    options: { summary: "lists the options of serve", load: () => import("./commands/options.ts") },
   },
   "Data folders and backups:": {
     inspect: {
       summary: "shows what is in a data folder or a backup",
-      ignores: clusterOptions,
       load: () => import("./commands/inspect.ts"),
     },
-    restore: {
-      summary: "creates a new cluster from a backup",
-      ignores: clusterOptions,
-      load: () => import("./commands/restore.ts"),
-    },
+    restore: { summary: "creates a new cluster from a backup", load: () => import("./commands/restore.ts") },
     recover: {
       summary: "creates a new cluster after the loss of a majority",
-      ignores: clusterOptions,
       load: () => import("./commands/recover.ts"),
     },
   },
   "This program:": {
     version: {
       summary: "prints the version; --version does the same",
-      ignores: clusterOptions,
       load: () => import("./commands/version.ts"),
     },
     completion: {
       summary: "prints the completion script for bash, zsh or fish",
-      ignores: clusterOptions,
       load: () => import("./commands/completion.ts"),
     },
   },
@@ -327,7 +261,13 @@ function buildProgram(): Command {
     .description(grammarInWords)
     .usage("NOUN [VERB] [NAME] [options], or COMMAND [options]")
     .helpOption("-h, --help", "prints help")
-    .configureHelp({ showGlobalOptions: true })
+    .configureHelp({
+      showGlobalOptions: true,
+      visibleGlobalOptions: (command) =>
+        command === program
+          ? []
+          : program.options.filter((option) => isUsedBy(command, option.attributeName())),
+    })
     .addHelpText("after", `\n${occasionalInWords}\n\nMore about a noun or a command: ${rollcall} help NAME`)
     .helpCommand(false)
     .exitOverride()
@@ -345,15 +285,11 @@ function buildProgram(): Command {
     })
     .hook("preSubcommand", (_program, command) => defineOptions(command))
     .hook("preAction", (_program, command) => {
-      const ignored = ignoredOptions(program);
-      refuseEmptyValues(command, ignored);
-      // Only a warning, because an alias or a script may give the same flags to every command.
-      for (const option of ignored)
-        if (program.getOptionValueSource(option) === "cli")
-          note(`warning: --${option} has no effect on ${program.args[0]}.`);
+      refuseUnusedGlobals(command);
+      refuseEmptyValues(command);
       const { caFile } = command.optsWithGlobals<GlobalOptions>();
-      // The agent trusts its CA for the members alone, and `dev` calls no cluster but its own.
-      if (caFile !== undefined && !["agent", "dev"].includes(program.args[0]!)) trustCa(caFile);
+      // The agent trusts its CA for the members alone.
+      if (caFile !== undefined && isUsedBy(command, "caFile") && program.args[0] !== "agent") trustCa(caFile);
     });
   addGlobalOptions(program);
   for (const groups of [everyday, occasional])
@@ -373,13 +309,6 @@ function buildProgram(): Command {
   return program;
 }
 
-function ignoredOptions({ args: [name = "", verb] }: Command): readonly (keyof GlobalOptions)[] {
-  // Of the commands for holds, only this one is about a namespace.
-  if (name === "holds" && verb === "release") return [];
-  if (name === "agent" && verb === "validate") return ["namespace", "timeout"];
-  return entries.get(name)?.ignores ?? [];
-}
-
 /** With the options of every command, which otherwise are loaded only for the command that runs. */
 export async function wholeProgram(): Promise<Command> {
   const program = buildProgram();
@@ -390,6 +319,7 @@ export async function wholeProgram(): Promise<Command> {
 async function defineOptions(command: Command): Promise<void> {
   const file = await entries.get(command.name())?.load();
   file?.define(command);
+  refuseSecondValues(command);
   const shows = commandThatShows(command.name());
   if (shows !== undefined && command.commands.length > 0)
     command.showHelpAfterError(

@@ -25,8 +25,8 @@ test("a new data folder and Consul's own domain are fine, and nothing is created
   expect(readdirSync(folder)).toEqual([]);
 });
 
-test("a CA file beside a member without TLS gets a warning", async () => {
-  expect(await check({ ca_file: "ca.pem" }, ["http://127.0.0.1:1"])).toContain("without TLS");
+test("a CA file beside a member without TLS is refused", async () => {
+  await expect(check({ ca_file: "ca.pem" }, ["http://127.0.0.1:1"])).rejects.toThrow("without TLS");
 });
 
 test.for<[string, object]>([

@@ -381,11 +381,12 @@ const changes: Readonly<Record<string, FakeAnswer>> = {
   "DELETE /v1/cluster/members/n3": { body: cluster },
 };
 
-test("drain waits for no member that is down, and says so", async () => {
+test("drain waits for no member that is down, and fails while its consumers are not known", async () => {
   const down = member("n3", { reachable: false, lastContactMs: null, clientUrl: "http://127.0.0.1:1" });
   const { url } = await fakeApi(drainWaitingFor(down));
   const { status, printed, noted } = await rollcall("drain", "web", "a1", "-s", url);
-  expect({ status, printed }).toEqual({ status: 0, printed: "web/a1 is draining (revision 2).\n" });
+  expect({ status, printed }).toEqual({ status: 1, printed: "" });
+  expect(noted).toContain("It is not known whether consumers");
   expect(noted).toContain(
     "n3 is down (http://127.0.0.1:1: connection refused). Its subscribers are notified when",
   );

@@ -122,23 +122,18 @@ test("instances takes the filters of drain", async () => {
   expect(await names("deregister --tag x --tag y --yes")).toEqual(["web/a1"]);
 });
 
-test("instances SERVICE -A prints the same as without -A, and warns", async () => {
+test("instances SERVICE -A lists the service in all namespaces", async () => {
   const { ask, names } = await cluster();
-  const { printed, noted } = await ask("instances web -A -o json");
-  expect(JSON.parse(printed)).toMatchObject({ namespace: "default", service: "web", protected: false });
-  expect(noted).toContain("warning: this lists only the namespace default");
-  expect(await names("instances web -A")).toEqual(["a1", "a2"]);
+  expect(await names("instances web -A")).toEqual(["web/a1", "web/a2", "web/b1"]);
   expect((await ask("instances nope -A")).status).toBe(3);
 });
 
-test("a needless -A or a host that is given twice selects the same instances as without it", async () => {
+test("-A for one instance is refused, and so is a second host, but not the same host twice", async () => {
   const { ask, names } = await cluster();
-  expect(await ask("deregister web/b1 -A")).toMatchObject({ status: 3 });
-  expect(await ask("deregister web/a2 -A")).toMatchObject({
-    status: 0,
-    noted: expect.stringContaining("--all-namespaces has no effect"),
-  });
-  expect(await names("deregister --host 10.0.0.1 --host 10.0.0.1 --yes")).toEqual(["web/a1"]);
+  for (const line of ["deregister web/a2 -A", "deregister --host 10.0.0.1 --host 10.0.0.2 -A --yes"])
+    expect(await ask(line)).toMatchObject({ status: 2 });
+  await ask("deregister web/a2");
+  expect(await names("deregister --host 10.0.0.1 --host 10.0.0.1 -n default --yes")).toEqual(["web/a1"]);
   expect(await names("instances -A")).toEqual(["web/b1"]);
 });
 
@@ -212,14 +207,6 @@ test.each([
 ])("%s is a usage error, and not a success that skips a part", async (line) => {
   const { ask } = await cluster();
   expect(await ask(line)).toMatchObject({ status: 2, printed: "" });
-});
-
-test("a global flag that has no effect gets a warning", async () => {
-  const { ask } = await cluster();
-  expect(await ask("namespaces -n team")).toMatchObject({
-    status: 0,
-    noted: "warning: --namespace has no effect on namespaces.\n",
-  });
 });
 
 test.each([

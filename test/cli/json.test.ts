@@ -297,9 +297,10 @@ test("the commands for logins print JSON as their schemas say", async () => {
 test("every command prints JSON as its schema says", async () => {
   const { url, member } = await servedMember({ gateways: storeEndpoints });
   member.backup = backupOfNothing;
+  vi.stubEnv("ROLLCALL_SERVER", url);
   for (const [name, calls] of Object.entries(cases)) {
     for (const [args, schema] of calls) {
-      const { status, printed, noted } = await rollcall(name, ...args, "-s", url, "-o", "json");
+      const { status, printed, noted } = await rollcall(name, ...args, "-o", "json");
       expect({ name, args, status, noted }).toMatchObject({ status: 0 });
       expect(() => schema.parse(JSON.parse(printed)), `${name}: ${printed}`).not.toThrow();
     }

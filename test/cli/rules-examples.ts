@@ -1,6 +1,21 @@
 /** How each command is called, and where a rule of `rules.test.ts` does not hold for it. A new command needs a line here. */
 
+import type { Command } from "commander";
 import { mayBeEmpty } from "../../src/cli/empty-values.ts";
+import { wholeProgram } from "../../src/cli/program.ts";
+
+export const program = await wholeProgram();
+
+/** `agent` is the only command that both runs and has commands below it. */
+function commandsBelow(parent: Command, above: readonly string[]): (readonly [string, Command])[] {
+  return parent.commands.flatMap((command) => {
+    const words = [...above, command.name()];
+    const isGroup = command.commands.length > 0 && command.options.length === 0;
+    return [...(isGroup ? [] : [[words.join(" "), command] as const]), ...commandsBelow(command, words)];
+  });
+}
+
+export const commands = new Map(commandsBelow(program, []));
 
 /**
  * By command: arguments with which it succeeds in the world of `rules-world.ts`. A word with `@` before it names something
@@ -50,6 +65,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "links reverse": ["@old --direction out"],
   "links settle": ["@old a --keep here"],
   "links remove": ["@old"],
+  "links allow": ["@old"],
   "links clean": ["@old mark"],
   status: [""],
   doctor: [""],
@@ -128,6 +144,7 @@ export const exceptions = {
     "links reverse": needsLink,
     "links settle": needsLink,
     "links remove": needsLink,
+    "links allow": needsLink,
     "links clean": needsLink,
   },
   keepsStatus: {

@@ -74,3 +74,14 @@ export function filesHere(): ReadonlyMap<string, Buffer> {
   const found = readdirSync(".", { withFileTypes: true }).filter((one) => one.isFile());
   return new Map(found.map(({ name }) => [name, readFileSync(name)]));
 }
+
+export function writesOf({ member }: World): number {
+  return member.submitted.length + member.membershipRequests.length + member.transfers.length;
+}
+
+/** Removes what a command has added to the working folder, and puts back what it has changed. */
+export function tidyUp(files: ReadonlyMap<string, Buffer>): void {
+  const now = filesHere();
+  for (const name of readdirSync(".")) if (!files.has(name)) rmSync(name, { recursive: true });
+  for (const [name, bytes] of files) if (now.get(name)?.equals(bytes) !== true) writeFileSync(name, bytes);
+}

@@ -1,28 +1,13 @@
 // The rules that make the command safe in a script. Each test walks all commands, and collects what breaks its rule.
 
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
-import type { Command } from "commander";
-import { expect, test } from "vitest";
+import { writeFileSync } from "node:fs";
+import { expect, test, vi } from "vitest";
 import { RollcallError } from "../../src/base/lib/errors.ts";
 import { isExcepted } from "../../src/cli/empty-values.ts";
-import { wholeProgram } from "../../src/cli/program.ts";
 import { needs } from "../support/needs.ts";
 import type { Ended } from "./commands.ts";
-import { examples, exceptions } from "./rules-examples.ts";
-import { aWorld, filesHere, type World } from "./rules-world.ts";
-
-const program = await wholeProgram();
-
-/** `agent` is the only command that both runs and has commands below it. */
-function commandsBelow(parent: Command, above: readonly string[]): (readonly [string, Command])[] {
-  return parent.commands.flatMap((command) => {
-    const words = [...above, command.name()];
-    const isGroup = command.commands.length > 0 && command.options.length === 0;
-    return [...(isGroup ? [] : [[words.join(" "), command] as const]), ...commandsBelow(command, words)];
-  });
-}
-
-const commands = new Map(commandsBelow(program, []));
+import { commands, examples, exceptions, program } from "./rules-examples.ts";
+import { aWorld, filesHere, tidyUp, writesOf } from "./rules-world.ts";
 
 const calls = Object.entries(examples).flatMap(([name, lines]) =>
   lines.map((line) => {
@@ -63,7 +48,14 @@ function* withValue(
   }
   const inherited = command.parent === program ? [] : command.parent!.options;
   for (const { long, required, optional } of [...command.options, ...inherited])
-    if (required || optional) yield [long!, [...words, ...given, long!, value]];
+    if (required || optional)
+      yield [
+        long!,
+        [
+          ...words,
+          ...(given.includes(long!) ? given.with(given.indexOf(long!) + 1, value) : [...given, long!, value]),
+        ],
+      ];
 }
 
 function isJson(text: string): boolean {
@@ -73,17 +65,6 @@ function isJson(text: string): boolean {
   } catch {
     return false;
   }
-}
-
-function writesOf({ member }: World): number {
-  return member.submitted.length + member.membershipRequests.length + member.transfers.length;
-}
-
-/** Removes what a command has added to the working folder, and puts back what it has changed. */
-function tidyUp(files: ReadonlyMap<string, Buffer>): void {
-  const now = filesHere();
-  for (const name of readdirSync(".")) if (!files.has(name)) rmSync(name, { recursive: true });
-  for (const [name, bytes] of files) if (now.get(name)?.equals(bytes) !== true) writeFileSync(name, bytes);
 }
 
 test("every command has an example, and every exception is about something that exists", () => {
@@ -160,8 +141,11 @@ test("a command that needs a member exits with 5 if none responds, and with 7 wi
   const files = filesHere();
   const broken: string[] = [];
   for (const call of ending.filter((one) => holds("keepsStatus", one))) {
-    const args = [...call.args, "--server", "http://127.0.0.1:1"];
+    const { args } = call;
+    const url = process.env["ROLLCALL_SERVER"];
+    vi.stubEnv("ROLLCALL_SERVER", "http://127.0.0.1:1");
     const alone = await world.run(args);
+    vi.stubEnv("ROLLCALL_SERVER", url);
     tidyUp(files);
     const needsMember = !holds("needsMember", call) ? 0 : 5;
     if (alone.status !== needsMember) broken.push(told(args, alone));
@@ -193,14 +177,10 @@ test("an empty argument or option is wrong usage, and changes nothing", async ()
 
 test.each([
   "keys put etcd /empty ''",
-  "keys list etcd ''",
-  "keys export etcd ''",
-  "keys delete etcd '' --prefix --yes",
-  "configurations list ''",
-  "override web/overridden --clear --reason ''",
-  "agent validate web.hcl --node '' --data-dir '' --ca-file '' --http-port -1 --dns-port -1",
-  "version --namespace '' --token ''",
-])("%s works, because that empty value is meant or harmless", async (line) => {
+  "keys export etcd --all",
+  "keys export etcd --all new",
+  "keys delete etcd --all --yes",
+])("%s works, because an empty value or all keys are meant", async (line) => {
   const ended = await (await aWorld()).run(line.split(" ").map((word) => word.replace("''", "")));
   expect(ended).toMatchObject({ status: 0 });
 });

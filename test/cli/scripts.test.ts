@@ -11,6 +11,7 @@ import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serve } from "../protocols/native/harness.ts";
 import { rollcall } from "./commands.ts";
+import { fakeApi } from "./fake-api.ts";
 
 async function aMember(tokens?: readonly AccessToken[]) {
   const served = await serve({ gateways: storeEndpoints, ...(tokens && { tokens }) });
@@ -24,27 +25,79 @@ function pipeIn(...parts: readonly string[]): void {
 test.each([
   ["keys put consul limit -", "keys get consul limit"],
   ["configurations put shop.yaml -", "configurations get shop.yaml"],
-])("%s takes what is piped in, and otherwise stores the dash with a warning", async (put, get) => {
+])("%s takes what is piped in, and changes nothing if the pipe is empty", async (put, get) => {
   const { run } = await aMember();
   pipeIn("limit: 30\n");
   expect(await run(put)).toMatchObject({ status: 0, noted: "" });
   expect((await run(get)).printed).toBe("limit: 30\n");
-  pipeIn();
-  expect(await run(put)).toMatchObject({ status: 0, noted: expect.stringContaining('the value is "-"') });
+  for (const line of [put, put.replace(/-$/, "--file -")]) {
+    pipeIn();
+    expect(await run(line)).toMatchObject({
+      status: 2,
+      noted: expect.stringContaining("Nothing was piped in"),
+    });
+  }
+  expect((await run(get)).printed).toBe("limit: 30\n");
+  pipeIn("-");
+  await run(put);
   expect((await run(get)).printed).toBe("-");
 });
 
 test.each([
-  ["true --timeout 30 -nshop --token=secret --restart", "--timeout, -n, --token, --restart"],
-  ["true --zone z1 -- --timeout 30", "--zone"],
+  ["true --ttl 30 -nshop --token=secret --restart", "--ttl, -n, --token, --restart"],
+  ["true --zone z1 -- --timeout 30", "--zone, --"],
+  ["true a -- b", "--"],
   ["-- true --timeout 30", undefined],
   ["--zone true --restart true 30", undefined],
-])("run %s names what it takes from its program: %s", async (line, taken) => {
+])("run %s is refused if it would take this from its program: %s", async (line, taken) => {
   // Without --port it ends before it starts the program.
   const { noted } = await rollcall("run", "--service", "web", ...line.split(" "));
-  expect(noted).toContain("--port is missing");
-  expect(/run has taken (.*) for itself/.exec(noted)?.[1]).toBe(taken);
+  expect(noted).toContain(taken === undefined ? "--port is missing" : `error: ${taken} may be meant for run`);
 });
+
+test("a namespace in the environment stops a change of keys or holds, but no read", async () => {
+  const { run } = await aMember();
+  await run("keys put consul shop/limit 20");
+  vi.stubEnv("ROLLCALL_NAMESPACE", "staging");
+  for (const line of ["keys delete consul shop/ --prefix --yes", "keys put consul shop/limit 0", "holds end"])
+    expect(await run(line)).toMatchObject({
+      status: 2,
+      noted: expect.stringContaining("ROLLCALL_NAMESPACE="),
+    });
+  expect(await run("keys get consul shop/limit")).toMatchObject({ status: 0, printed: "20" });
+});
+
+test("a second override keeps the status of the first", async () => {
+  const { run, get } = await aMember();
+  await run("register web a1 --host h --port 1 --ttl 1h");
+  await run("override web/a1 --status down --reason disk --for 1h");
+  await run("override web/a1 --weight 5 --reason later");
+  const override = async (): Promise<unknown> =>
+    (await get("/v1/services/web/instances/a1")).json.instance.override;
+  expect(await override()).toEqual({
+    status: "down",
+    weight: 5,
+    reason: "later",
+    endsInMs: expect.any(Number),
+  });
+  await run("override web/a1 --status up --weight 1 --reason repaired");
+  expect(await override()).toEqual({ status: "up", weight: 1, reason: "repaired" });
+});
+
+test.each(["keys put etcd a 2", "keys delete etcd a", "configurations restore gone.yaml"])(
+  "%s gets past a first member that is frozen",
+  async (line) => {
+    const { run, url } = await aMember();
+    for (const step of [
+      "keys put etcd a 1",
+      "configurations put gone.yaml 1",
+      "configurations delete gone.yaml",
+    ])
+      await run(step);
+    const frozen = await fakeApi(() => ({ instead: "hang" }));
+    expect(await rollcall(...line.split(" "), "-s", `${frozen.url},${url}`)).toMatchObject({ status: 0 });
+  },
+);
 
 test("members add succeeds again only for the same member, while the leader reaches it", async () => {
   const { run, member } = await aMember();

@@ -65,6 +65,10 @@ export function allowedBy(command: Command): Omit<AccessToken, "name" | "sha256"
     throw usageFailure(`--service-prefix limits --rights. Use --write services:${servicePrefix} instead.`);
   if (grants.length === 0)
     throw usageFailure("Say what the token may do, such as --read services --write services:shop-.");
+  if (namespace !== null && !grants.some((grant) => grant.namespace === namespace))
+    throw usageFailure(
+      `The namespace ${namespace} limits none of these grants. Only services and configurations have namespaces. Limit keys by a prefix, as in keys:${namespace}/.`,
+    );
   return { rights, namespace: null, servicePrefix, grants };
 }
 

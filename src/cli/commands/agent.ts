@@ -2,16 +2,16 @@ import { InvalidArgumentError, Option, type Command } from "commander";
 import type { AgentFlags } from "../../agent/setup.ts";
 import { isNetwork, networkRule } from "../../base/net/networks.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import type { GlobalOptions } from "../global-options.ts";
+import { serversOf, type GlobalOptions } from "../global-options.ts";
 import { asJson, print } from "../output/output.ts";
 
 /** The flags have the names that `consul agent` gives them. */
 export function define(command: Command): void {
   const paths: string[] = [];
-  const addPath = (path: string): string => (paths.push(path), path);
+  const addPath = (path: string): readonly string[] => (paths.push(path), paths);
   const flags = (): AgentFlags => {
     const hasServers = command.getOptionValueSourceWithGlobals("server") !== "default";
-    return { ...command.optsWithGlobals<AgentFlags>(), paths, ...(!hasServers && { server: [] }) };
+    return { ...command.optsWithGlobals<AgentFlags>(), paths, server: hasServers ? serversOf(command) : [] };
   };
   command
     .option("--config-dir <folder>", "reads Consul's .json and .hcl files there; repeatable", addPath)

@@ -115,7 +115,7 @@ export function define(configurations: Command): void {
         throw new CommandFailure(exitCodes.notFound, deletedInWords({ group, dataId }));
       const { content, type, encryptedDataKey, modifiedAt } = versionOf(found, back, dataId);
       const body = { content, type, encryptedDataKey, ifMd5: found.md5 };
-      const written = await context.api.writeOnce("PUT", pathOf(context, { group, dataId }), body);
+      const written = await context.api.write("PUT", pathOf(context, { group, dataId }), body);
       const when = new Date(modifiedAt).toISOString();
       context.printDone(`${group}/${dataId} was rolled back to its version of ${when}.`, written, [dataId]);
     });
@@ -130,7 +130,7 @@ export function define(configurations: Command): void {
         if (purge !== true || !hasStatus(error, exitCodes.unauthorized)) throw error;
         return null;
       });
-      const written = await context.api.writeOnce(
+      const written = await context.api.write(
         "DELETE",
         pathOf(context, { group, dataId }, { purge: purge && "true" }),
       );
@@ -145,7 +145,7 @@ export function define(configurations: Command): void {
       const context = contextOf(command);
       const path = `${configurationPath({ group, dataId })}/restore${queryOf(context)}`;
       try {
-        const written = await context.api.writeOnce("POST", path);
+        const written = await context.api.write("POST", path);
         context.printDone(`${group}/${dataId} was restored.`, written, [dataId]);
       } catch (error) {
         if (!hasStatus(error, exitCodes.conflict)) throw error;
@@ -275,7 +275,7 @@ async function publish(
     throw error;
   });
   const body = { content: bytes.toString(), type: type ?? present?.type ?? typeOfName(dataId), ifMd5 };
-  const written = await context.api.writeOnce<object>("PUT", path, body);
+  const written = await context.api.write<object>("PUT", path, body);
   const published = `${group}/${dataId} was published.`;
   if (wait === undefined) return context.printDone(published, written, [dataId]);
   const list = await awaitListeners(context, { group, dataId }, hash("md5", bytes), wait);
@@ -316,8 +316,8 @@ async function exportAll(context: Context, file: string): Promise<void> {
 
 async function importAll(context: Context, file: string, ifPresent: string): Promise<void> {
   const path = `/v1/configurations/import${queryOf(context, { ifPresent })}`;
-  const result = await context.api.writeOnce<ImportResult>("POST", path, await bytesOfFile(file), {
-    "content-type": "application/zip",
+  const result = await context.api.write<ImportResult>("POST", path, await bytesOfFile(file), {
+    headers: { "content-type": "application/zip" },
   });
   const { imported, skipped, unrecognized } = result;
   context.printDone(

@@ -67,7 +67,6 @@ export function define(command: Command): void {
           done: "drained",
           takesOut: true,
           concerns: isDrainable,
-          isOpen: (instance) => isDrainable(instance) && instance.status !== "draining",
           make,
           settle: async (others) => {
             // Only the response to a drain says that the subscribers know.
@@ -75,7 +74,8 @@ export function define(command: Command): void {
             const outcomes = await changeEach(others, (one) =>
               context.api.get<Json<"polling">>(`${instancePath(one)}/drain`),
             );
-            for (const { item, result } of outcomes)
+            // For the others, the failure says why nothing is known, or the instance has left.
+            for (const { item, result } of outcomes.filter(({ failure }) => failure === undefined))
               drains.set(item, { revision: item.instance.revision, propagated, polling: result });
             return {
               // An instance may have left meanwhile.
@@ -83,7 +83,8 @@ export function define(command: Command): void {
                 .flatMap(({ failure }) => failure ?? [])
                 .filter(({ exitCode }) => exitCode !== exitCodes.notFound),
               missing: await missing(),
-              isKnownToAll: [...drains.values()].every(isKnownToAll),
+              isKnownToAll:
+                outcomes.every(({ result }) => result) && [...drains.values()].every(isKnownToAll),
             };
           },
         });
@@ -112,7 +113,7 @@ async function drain({ api }: Context, name: InstanceName, options: Options): Pr
     "POST",
     `${instancePath(name)}/drain`,
     { reason: options.reason, waitMs },
-    waitMs,
+    { waitMs },
   );
 }
 
@@ -124,7 +125,7 @@ function subscribersMs({ wait = defaultWaitMs.subscribers }: Options): number {
   return Math.min(wait, subscribersMsMax);
 }
 
-/** Waits for the consumers that poll. Returns those that are still awaited, in sentences, and notes any other doubt. */
+/** Waits for the consumers that poll. Returns those that are still awaited or not known, in sentences, and notes the others. */
 async function latePollers(
   { api }: Context,
   drains: ReadonlyMap<InstanceName, Drained>,
@@ -136,7 +137,7 @@ async function latePollers(
     if (drained.polling !== undefined) drained.polling = await waiter.wait(name, drained.polling);
     const { polling } = drained;
     for (const gap of pollingGaps(polling, serviceTitle(name)))
-      (isUnfinished(polling) ? late : doubts).add(gap);
+      (isUnfinished(polling) || polling?.unknownAt.length !== 0 ? late : doubts).add(gap);
   }
   for (const doubt of doubts) if (!late.has(doubt)) note(doubt);
   return late.size === 0
@@ -177,7 +178,7 @@ function refusesConnections({ views, cluster }: Survey, id: string): boolean {
 const help = `
 The command waits until all subscribers know, and until each consumer that polls has read again. If it says that all
 consumers know, you can stop the process. Otherwise it names those that may not know. The exit status is 1 if the time
-ran out while one of them was still expected to read.
+ran out while one of them was still expected to read, or if a member cannot tell who its consumers are.
 The drain outlasts reconnects. It ends with undrain, when the process deregisters, or when the provider sets its status
 explicitly. To keep an instance out of service whatever its provider does, use override.
   ${rollcall} drain web/a1 --reason "deploy 7"

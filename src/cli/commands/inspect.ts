@@ -6,6 +6,7 @@ import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { whileReading } from "../output/progress.ts";
 import { orFailure } from "../recovery/storage-failures.ts";
+import { refuseTyped } from "../unused-options.ts";
 
 export function define(command: Command): void {
   command
@@ -13,6 +14,7 @@ export function define(command: Command): void {
     .option("--entries <n>", "how many of the newest log entries are listed", wholeNumber, 100)
     .action(async (path: string, options: { readonly entries: number }) => {
       if (!existsSync(path)) throw new CommandFailure(exitCodes.notFound, `There is no ${path}.`);
+      if (!statSync(path).isDirectory()) refuseTyped(command, ["entries"], "on a backup, which has no log");
       const lines = await orFailure(() =>
         statSync(path).isDirectory()
           ? inspectFolder({ dir: path, entriesMax: options.entries })

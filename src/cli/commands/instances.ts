@@ -6,13 +6,19 @@ import { flagFor, isPermanent, remarkOn } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
 import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
 import type { InstanceName } from "../../client/cluster/paths.ts";
-import { collect, once } from "../arguments.ts";
+import { collect } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { serviceAndId } from "../instances/instance-arguments.ts";
 import { asText, note, type Column } from "../output/output.ts";
 import { writeSplit } from "../../base/lib/traffic-split.ts";
-import { existingInstance, instancesOf, knowsService, mustKnowService } from "../requests/registry.ts";
+import {
+  existingInstance,
+  instancesOf,
+  knowsService,
+  mustKnowService,
+  namespaceNames,
+} from "../requests/registry.ts";
 import {
   instancesIn,
   isSelected,
@@ -34,36 +40,23 @@ export function define(command: Command): void {
   command
     .argument("[service]", "as SERVICE, or SERVICE/ID for one instance (default: all services)")
     .argument("[id]", "the instance's id, if given separately")
-    .option("--host <host>", "only instances at this host", once)
-    .option("--zone <zone>", "only instances in this zone", once)
-    .option("--version <version>", "only instances of this version", once)
+    .option("--host <host>", "only instances at this host")
+    .option("--zone <zone>", "only instances in this zone")
+    .option("--version <version>", "only instances of this version")
     .option("--tag <tag>", "only instances with this tag; may be repeated", collect)
     .option(
       "--status <status>",
       "only instances with this status: up, starting, draining, down; or any",
       "any",
     )
-    .option(
-      "-A, --all-namespaces",
-      "in every namespace; with a service, this needs --host, --zone or --version",
-    )
+    .option("-A, --all-namespaces", "in every namespace")
     .addOption(watchOption())
     .addHelpText("after", help)
     .action(async (word: string | undefined, second: string | undefined, options: Options) => {
       const context = contextOf(command);
       const { service, id } = await meaningOf(context, word, second);
       if (service === undefined) return showAll(context, service, options);
-      if (id === undefined) {
-        if (options.allNamespaces === true) {
-          if ((options.host ?? options.zone ?? options.version) !== undefined)
-            return showAll(context, service, options);
-          // Scripts rely on the output of `instances SERVICE -A`, which is that of one namespace.
-          note(
-            `warning: this lists only the namespace ${context.namespace}. For all: ${rollcall} instances -A`,
-          );
-        }
-        return showService(context, service, options);
-      }
+      if (id === undefined) return (options.allNamespaces ? showAll : showService)(context, service, options);
       const { watch: _watch, status, ...filters } = options;
       if (status !== "any" || Object.keys(filters).length > 0)
         command.error("error: name one instance, or give filters: not both");
@@ -115,6 +108,7 @@ function showAll(context: Context, service: string | undefined, options: Options
     (status === "any" || status.split(",").includes(one.status)) && isSelected(one, { withTag: tag ?? [] });
   return show(context, options, async () => {
     const found = await instancesIn(context, service, isEverywhere, { status, tag });
+    if (found.length === 0 && service !== undefined) await mustKnowAnywhere(context, service);
     const rows = found.filter(({ instance }) => isSelected(instance, options));
     return {
       rows,
@@ -123,6 +117,11 @@ function showAll(context: Context, service: string | undefined, options: Options
       warning: await warningOnRest(context, service, options, passesFilter),
     };
   });
+}
+
+async function mustKnowAnywhere({ api, namespace }: Context, service: string): Promise<void> {
+  for (const one of await namespaceNames(api, namespace)) if (await knowsService(api, one, service)) return;
+  throw new CommandFailure(exitCodes.notFound, `No namespace has a service ${writeName(service)}.`);
 }
 
 /** Prints the columns of `-o wide` one below the other, and then the checks. */

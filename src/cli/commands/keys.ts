@@ -17,6 +17,7 @@ interface Options {
   readonly file?: string;
   readonly ifRevision?: number;
   readonly prefix?: true;
+  readonly all?: true;
   readonly yes?: true;
 }
 
@@ -91,7 +92,7 @@ export function define(keys: Command): void {
       ) => {
         const { api, printDone } = contextOf(command);
         const valueBase64 = (await givenValue(command, text, file)).toString("base64");
-        const written = await api.writeOnce<Json<"keyChanged">>("PUT", keyPath(store, key), {
+        const written = await api.write<Json<"keyChanged">>("PUT", keyPath(store, key), {
           valueBase64,
           ifRevision,
         });
@@ -100,26 +101,46 @@ export function define(keys: Command): void {
     );
 
   subcommand("delete", "deletes a key, or all keys with a prefix")
-    .argument("<key>")
-    .option("--if-revision <n>", "only if the key has this revision", wholeNumber)
+    .argument("[key]")
+    .addOption(
+      new Option("--if-revision <n>", "only if the key has this revision")
+        .argParser(wholeNumber)
+        .conflicts(["prefix", "all"]),
+    )
     .option("--prefix", "all keys with the prefix <key>; lists them and asks for confirmation")
+    .addOption(new Option("--all", "all keys of the store; also asks for confirmation").conflicts("prefix"))
     .option("-y, --yes", "does not ask for confirmation")
     .action(
-      async (store: KeyStoreName, key: string, { ifRevision, prefix, yes }: Options, command: Command) => {
+      async (
+        store: KeyStoreName,
+        key: string | undefined,
+        { ifRevision, prefix, all, yes }: Options,
+        command: Command,
+      ) => {
         const context = contextOf(command);
-        if (prefix === true && ifRevision !== undefined)
-          command.error("error: give --prefix or --if-revision, not both");
-        if (prefix === true) return deleteAll(context, store, key, yes === true);
+        if ((key === undefined) !== (all === true)) command.error("error: give either a key or --all");
+        if (key === undefined || prefix === true) return deleteAll(context, store, key, yes === true);
         const written = await remove(context.api, store, key, ifRevision);
         context.printDone(`${key} was deleted (revision ${written.revision}).`, written, [key]);
       },
     );
 
   subcommand("export", "saves the persistent keys with a prefix, with their flags and ACLs")
-    .argument("<prefix>", '"" for all keys')
-    .argument("[file]", "the file to create; - writes to standard output", "-")
+    .usage("STORE PREFIX [FILE], or STORE --all [FILE]")
+    .argument("[prefix]")
+    .argument("[file]", "the file to create; - writes to standard output, as by default")
+    .option("--all", "all keys of the store, instead of a prefix")
     .action(
-      async (store: KeyStoreName, prefix: string, file: string, _options: unknown, command: Command) => {
+      async (
+        store: KeyStoreName,
+        first: string | undefined,
+        second: string | undefined,
+        { all }: Options,
+        command: Command,
+      ) => {
+        if (all === true ? second !== undefined : first === undefined)
+          command.error("error: give either a prefix or --all");
+        const [prefix, file = "-"] = all === true ? [undefined, first] : [first, second];
         const { exportKeys } = await import("../stores/key-transfer.ts");
         await exportKeys(contextOf(command), store, prefix, file);
       },
@@ -155,7 +176,7 @@ async function keysWith(
   let cursor: string | undefined;
   do {
     const page: Json<"keyPage"> = await api.get<Json<"keyPage">>(
-      `/v1/keys/${store}${queryString({ prefix, cursor })}`,
+      `/v1/keys/${store}${queryString({ prefix, cursor, consistency: "linearizable" })}`,
     );
     keys.push(...page.keys);
     cursor = page.next;
@@ -170,18 +191,22 @@ function remove(
   ifRevision: number | undefined,
 ): Promise<Json<"keyChanged">> {
   const condition = ifRevision === undefined ? "" : `&ifRevision=${ifRevision}`;
-  return api.writeOnce("DELETE", keyPath(store, key) + condition);
+  return api.write("DELETE", keyPath(store, key) + condition);
 }
 
 /** Deletes only what was listed: a key that has changed since then stays. */
 async function deleteAll(
   { api, printDone }: Context,
   store: KeyStoreName,
-  prefix: string,
+  prefix: string | undefined,
   isAgreed: boolean,
 ): Promise<void> {
   const keys = await keysWith(api, store, prefix);
-  if (keys.length === 0) throw new CommandFailure(exitCodes.notFound, `No key begins with ${prefix}.`);
+  if (keys.length === 0)
+    throw new CommandFailure(
+      exitCodes.notFound,
+      prefix === undefined ? `There is no key in ${store}.` : `No key begins with ${prefix}.`,
+    );
   const names = keys.map(({ key }) => key);
   note(someKeys(`${counted(keys.length, "key")} will be deleted:`, names));
   if (!isAgreed) await mustAgree();
@@ -200,7 +225,7 @@ async function deleteAll(
 }
 
 const help = `
-Each protocol has its own keys. In a key, \\xNN stands for a byte.
+Each protocol has its own keys, and all namespaces share them. In a key, \\xNN stands for a byte.
   ${rollcall} keys list zookeeper /dubbo
   ${rollcall} keys put consul shop/limit 20
   ${rollcall} keys get etcd /shop/tls.crt > tls.crt

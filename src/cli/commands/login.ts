@@ -24,7 +24,7 @@ export function define(command: Command): void {
       new Option(
         "--jwt-file <file>",
         "logs in with this JWT, and needs no browser; - is standard input",
-      ).conflicts(["issuer", "port"]),
+      ).conflicts(["issuer", "port", "browser"]),
     )
     .option("--as <token>", "the stored token whose grants you want, if several rules admit you")
     .option("--issuer <name>", "where to sign in, if the cluster has several issuers")
@@ -39,6 +39,8 @@ export function define(command: Command): void {
     .action(async (options: Options) => {
       // A member refuses every request with a login that has ended.
       const { api, connection, printDone } = contextOf(command, { hasToken: false });
+      // This finds a member that responds. A login is sent to one member only.
+      await api.get("/v1/sign-in");
       const { jwtFile, printSecret } = options;
       const login =
         jwtFile === undefined ? await signIn(api, options) : await exchange(api, jwtFile, options.as);

@@ -5,6 +5,7 @@ import { instancePath, type InstanceName } from "../../client/cluster/paths.ts";
 import { collect, duration, wholeNumber } from "../arguments.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { contextOf, type Context } from "../context.ts";
+import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addInstanceArguments, namedInstance } from "../instances/instance-arguments.ts";
 import {
   addSelectionOptions,
@@ -42,6 +43,7 @@ export function define(command: Command): void {
         "weight",
         "tag",
         "for",
+        "reason",
       ]),
     );
   addSelectionOptions(command)
@@ -75,14 +77,31 @@ export function define(command: Command): void {
     });
 }
 
-function change({ api }: Context, name: InstanceName, options: Options): Promise<Json<"changedInstance">> {
+/** The API replaces an override whole. A new weight must not end a status that keeps the instance out. */
+async function change(
+  { api }: Context,
+  name: InstanceName,
+  options: Options,
+): Promise<Json<"changedInstance">> {
   const path = `${instancePath(name)}/override`;
-  const { status, weight, tag: tags, reason, for: endsInMs, clear } = options;
-  if (clear === true) return api.write<Json<"changedInstance">>("DELETE", path);
+  if (options.clear === true) return api.write<Json<"changedInstance">>("DELETE", path);
+  const present = await api
+    .get<Json<"singleInstance">>(`${instancePath(name)}?consistency=linearizable`)
+    .then(
+      ({ instance }) => instance.override,
+      (error: unknown) => {
+        if (error instanceof CommandFailure && error.exitCode === exitCodes.notFound) return undefined;
+        throw error;
+      },
+    );
+  const { status = present?.status, weight = present?.weight, tag: tags = present?.tags, reason } = options;
+  const keepsField = status !== options.status || weight !== options.weight || tags !== options.tag;
+  const endsInMs = options.for ?? (keepsField ? present?.endsInMs : undefined);
   return api.write<Json<"changedInstance">>("PUT", path, { status, weight, tags, reason, endsInMs });
 }
 
 const help = `
+A second override keeps the fields that it does not name, and with them the end of the first.
 An override survives restarts of the instance. Use it to take an instance out of service that would otherwise register again:
   ${rollcall} override pay/a1 --status down --reason "bad disk, ticket 4711"
   ${rollcall} override --host 10.0.0.7 --status down --reason "bad disk, ticket 4711"`;

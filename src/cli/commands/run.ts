@@ -7,7 +7,6 @@ import { addDeclarationOptions, declarationOf, type DeclarationOptions } from ".
 import { CommandFailure } from "../exit-codes.ts";
 import { flagIn } from "../grammar.ts";
 import { openRegistry } from "../instances/keep-registered.ts";
-import { note } from "../output/output.ts";
 import { Supervisor } from "../supervisor/supervisor.ts";
 
 interface Options extends DeclarationOptions {
@@ -37,8 +36,8 @@ export function define(command: Command): void {
       if (program === "") command.error("error: the name of the program is empty");
       const taken = optionsAfterProgram(command);
       if (taken.length > 0)
-        note(
-          `warning: run has taken ${taken.join(", ")} for itself, and does not pass that on to ${program}. Put -- before the program.`,
+        command.error(
+          `error: ${taken.join(", ")} may be meant for run, or for ${program}. Write the options of run first, then --, then the program`,
         );
       const context = contextOf(command);
       const { service, id, port, restart } = options;
@@ -64,7 +63,9 @@ function optionsAfterProgram({ options, parent }: Command): readonly string[] {
   const taken = new Set<string>();
   // The first is `run`, and the second the program.
   let words = 0;
-  for (let i = 0; i < rawArgs.length && rawArgs[i] !== "--"; i += 1) {
+  for (let i = 0; i < rawArgs.length; i += 1) {
+    // Behind the program, the parser would drop it.
+    if (rawArgs[i] === "--") return words >= 2 ? [...taken, "--"] : [];
     const flag = flagIn(rawArgs[i]!);
     const option = known.find(({ short, long }) => flag !== undefined && [short, long].includes(flag));
     if (option === undefined) words += 1;

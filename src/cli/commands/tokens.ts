@@ -9,6 +9,7 @@ import { note } from "../output/output.ts";
 import { changeTokens, newToken, tokensIn } from "../access/token-file.ts";
 import { duration } from "../arguments.ts";
 import { addStored, changeStored, listStored, removeStored, rotateStored } from "../access/stored-tokens.ts";
+import { clusterOptions, refuseTyped } from "../unused-options.ts";
 
 interface Options {
   readonly file?: string;
@@ -40,6 +41,9 @@ export function define(tokens: Command): void {
       .hook("preAction", (command) => {
         if (command.getOptionValueSource("file") === "cli" && command.opts<Options>().cluster === true)
           command.error("error: give --file or --cluster, not both");
+        const file = fileIn(command.opts<Options>());
+        if (file !== null)
+          refuseTyped(command, clusterOptions, `on the file ${file} (--cluster chooses the stored tokens)`);
       });
 
   const add = addGrantOptions(subcommand("add", "makes a token, and prints it once"))
@@ -115,6 +119,7 @@ The old one works too, under the name ${old}. When all programs have the new one
     .option("--expires <time>", "how long it lasts from now, such as 90d, or never", lifetime)
     .option("--end-previous", "ends the old secret of the last rotation now")
     .action((name: string, { expires, endPrevious }: Options) => {
+      if (!hasGrantOptions(change)) refuseTyped(change, ["namespace"], "without new grants");
       const allowed = hasGrantOptions(change) ? allowedBy(change) : undefined;
       if (allowed === undefined && expires === undefined && endPrevious === undefined)
         throw new CommandFailure(exitCodes.usage, "Give new grants, --expires or --end-previous.");

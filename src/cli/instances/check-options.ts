@@ -40,6 +40,11 @@ export function addCheckOptions(command: Command, what: string): Command {
         (option) => /^--(check-|deregister-after)/.test(option.flags) && option.attributeName() in given,
       );
       if (idle !== undefined && !("check" in given)) command.error(`error: ${idle.long} needs --check`);
+      const { check = [], checkHeader, checkSkipVerify } = command.opts<CheckOptions>();
+      if (checkHeader !== undefined && !check.some(({ kind }) => kind === "http"))
+        command.error("error: --check-header needs a --check of the kind http or https");
+      if (checkSkipVerify === true && !check.some(({ tls }) => tls))
+        command.error("error: --check-skip-verify needs a --check of the kind https, tls or grpcs");
     });
 }
 

@@ -8,31 +8,36 @@ import { namespaceNames } from "../requests/registry.ts";
 
 const namedMax = 10;
 
+type Find = (
+  namespaces: readonly string[],
+) => Promise<readonly { readonly namespace: string; readonly name: string }[]>;
+
 /**
- * A warning that names what `find` finds in the other namespaces; empty if it finds nothing. `noun`: what one of the
- * findings is, such as "unhealthy service".
+ * Names what `find` finds in the other namespaces; empty if it finds nothing. `noun`: what one of the findings is, such as
+ * "unhealthy service".
  */
-export async function warningOnOthers(
+export async function findInOthers(
   { api, namespace: own }: Context,
   noun: string,
-  find: (
-    namespaces: readonly string[],
-  ) => Promise<readonly { readonly namespace: string; readonly name: string }[]>,
+  find: Find,
 ): Promise<string> {
-  const scope = `warning: this covers only the namespace ${own}.`;
-  try {
-    const others = (await namespaceNames(api, own)).filter((name) => name !== own && !isReserved(name));
-    const found = await find(others);
-    if (found.length === 0) return "";
-    const lines = [...Map.groupBy(found, ({ namespace }) => namespace)].map(
-      ([namespace, some]) => `${namespace}: ${firstOf(some.map(({ name }) => name)).join(", ")}`,
-    );
-    const count = `Other namespaces have ${counted(found.length, noun)}. To include them, add --all-namespaces.`;
-    return [`${scope} ${count}`, ...firstOf(lines)].join("\n  ");
-  } catch (error) {
+  const others = (await namespaceNames(api, own)).filter((name) => name !== own && !isReserved(name));
+  const found = await find(others);
+  if (found.length === 0) return "";
+  const lines = [...Map.groupBy(found, ({ namespace }) => namespace)].map(
+    ([namespace, some]) => `${namespace}: ${firstOf(some.map(({ name }) => name)).join(", ")}`,
+  );
+  const count = `Other namespaces have ${counted(found.length, noun)}. To include them, add --all-namespaces.`;
+  return [count, ...firstOf(lines)].join("\n  ");
+}
+
+/** The same as a warning below a list. */
+export async function warningOnOthers(context: Context, noun: string, find: Find): Promise<string> {
+  const found = await findInOthers(context, noun, find).catch((error: unknown) => {
     if (!(error instanceof CommandFailure)) throw error;
-    return `${scope} The others could not be read: ${error.message}`;
-  }
+    return `The others could not be read: ${error.message}`;
+  });
+  return found && `warning: this covers only the namespace ${context.namespace}. ${found}`;
 }
 
 function firstOf(texts: readonly string[]): readonly string[] {

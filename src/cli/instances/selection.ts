@@ -12,12 +12,12 @@ import { counted } from "../../base/lib/in-words.ts";
 import { compareText } from "../../base/lib/names.ts";
 import { remarkOn } from "../../api/diagnosis/service.ts";
 import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
-import { collect, once } from "../arguments.ts";
+import { collect } from "../arguments.ts";
 import type { Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { changeEach, mustAgree, mustHaveWorked, parallelMax } from "./many.ts";
 import { ownRights } from "../requests/examine.ts";
-import { warningOnOthers } from "./other-namespaces.ts";
+import { findInOthers, warningOnOthers } from "./other-namespaces.ts";
 import { asText, forPeople, note, type Column } from "../output/output.ts";
 import { instancesOf, knowsService, namespaceNames, servicesIn } from "../requests/registry.ts";
 
@@ -45,8 +45,6 @@ export interface Change<Result extends object> {
   readonly done: string;
   /** Whether the request is sent for this instance. */
   readonly concerns: (instance: InstanceJson) => boolean;
-  /** Whether the change would alter it, if that is not the same. */
-  readonly isOpen?: (instance: InstanceJson) => boolean;
   /** Whether clients stop using the instances. */
   readonly takesOut: boolean;
   /** Rejects with a CommandFailure. */
@@ -70,9 +68,9 @@ export function addSelectionOptions(command: Command): Command {
   const hasTag = command.options.some(({ long }) => long === "--tag");
   return command
     .optionsGroup("Many instances at once (lists them and asks for confirmation):")
-    .option("--host <host>", "all instances at this host", once)
-    .option("--zone <zone>", "all instances in this zone", once)
-    .option("--version <version>", "all instances of this version", once)
+    .option("--host <host>", "all instances at this host")
+    .option("--zone <zone>", "all instances in this zone")
+    .option("--version <version>", "all instances of this version")
     .option(
       hasTag ? "--with-tag <tag>" : "--tag, --with-tag <tag>",
       "all instances with this tag; may be repeated",
@@ -83,7 +81,9 @@ export function addSelectionOptions(command: Command): Command {
     .hook("preAction", () => {
       const options = command.opts<SelectionOptions>();
       if (options.allNamespaces === true && !selects(options))
-        note("warning: --all-namespaces has no effect on one instance. Use --namespace.");
+        command.error(
+          "error: --all-namespaces is for many instances. For one instance, give its --namespace",
+        );
     });
 }
 
@@ -118,21 +118,16 @@ export async function changeSelected<Result extends object>(
   const all = await instancesIn(context, onlyService, options.allNamespaces === true, fresh);
   const selected = all.filter(({ instance }) => isSelected(instance, options));
   const targets = selected.filter(({ instance }) => change.concerns(instance));
-  const warnOfRest = async (): Promise<boolean> => {
-    const warning = await warningOnRest(context, onlyService, options, change.isOpen ?? change.concerns);
-    if (warning !== "") note(warning);
-    return warning !== "";
-  };
+  // A service is in one namespace. Hosts, zones, versions and tags span namespaces and teams.
+  if (onlyService === undefined && !context.isNamespaceTyped) await mustCoverAll(context, options);
   // A name that matches nothing may be misspelt. A service that is known and empty is not.
   const isEmptied = async (): Promise<boolean> =>
     !hasFilter(options) && knowsService(context.api, context.namespace, onlyService!);
-  if (selected.length === 0 && !(await isEmptied())) {
-    await warnOfRest();
+  if (selected.length === 0 && !(await isEmptied()))
     throw new CommandFailure(
       exitCodes.notFound,
       `There is no instance ${inWords(options)} to be ${change.done}.${whatThereIs(all, options)}`,
     );
-  }
   if (targets.length > 0) {
     const columns = columnsFor(options, change.takesOut ? leftWithout(all, targets) : new Set());
     const scope = options.allNamespaces === true ? "all namespaces" : `namespace ${context.namespace}`;
@@ -157,18 +152,51 @@ export async function changeSelected<Result extends object>(
       ? `${names.length} of ${counted(targets.length, "instance")} ${inWords(options)} ${change.done}.`
       : `No instance ${inWords(options)} needs to be ${change.done}.${statuses && ` The matching instances are ${statuses}.`}`;
   context.printDone(sentence, { results }, names);
-  // Last, so that reading the whole registry does not delay the change.
-  const hasWarned = await warnOfRest();
   mustHaveWorked([
     ...outcomes.flatMap(({ failure }) => failure ?? []),
     ...(settled?.failures ?? []),
     ...(settled?.missing ?? []).map((text) => new CommandFailure(exitCodes.failed, text)),
   ]);
-  if (settled?.isKnownToAll === true)
-    note(hasWarned ? `The consumers of the ${change.done} instances know.` : "All consumers know.");
+  if (settled?.isKnownToAll === true) note("All consumers know.");
 }
 
-/** Hosts, zones, versions and tags span namespaces and teams. Empty if the selection has covered all instances that match. */
+/** Throws a CommandFailure if an instance that the command would not see may match too. */
+async function mustCoverAll(context: Context, options: SelectionOptions): Promise<void> {
+  const { api, namespace } = context;
+  if (await isTokenLimited(api))
+    throw new CommandFailure(
+      exitCodes.unauthorized,
+      `Nothing was changed. Your token may not read all services, so other instances may match too. To cover only those that it may read, name their service, or one namespace with --namespace.`,
+    );
+  if (options.allNamespaces === true) return;
+  const find = (namespaces: readonly string[]) => matchesIn(api, namespaces, undefined, options, () => true);
+  const others = await findInOthers(context, "matching instance", find);
+  if (others !== "")
+    throw new CommandFailure(
+      exitCodes.usage,
+      `Nothing was changed. To cover only the namespace ${namespace}, add --namespace ${namespace}. ${others}`,
+    );
+}
+
+async function isTokenLimited(api: Context["api"]): Promise<boolean> {
+  const grants = (await ownRights(api))?.grants;
+  return grants !== undefined && grants.read?.includes("services") !== true;
+}
+
+async function matchesIn(
+  api: Context["api"],
+  namespaces: readonly string[],
+  onlyService: string | undefined,
+  options: SelectionOptions,
+  concerns: (instance: InstanceJson) => boolean,
+) {
+  const services = (await servicesIn(api, namespaces)).filter(({ name }) => name === (onlyService ?? name));
+  return (await targetsOf(api, services))
+    .filter(({ instance }) => isSelected(instance, options) && concerns(instance))
+    .map((one) => ({ namespace: one.namespace, name: `${writeInstance(one)} (${one.instance.status})` }));
+}
+
+/** For a list. Empty if the selection has covered all instances that match. */
 export async function warningOnRest(
   context: Context,
   onlyService: string | undefined,
@@ -177,16 +205,10 @@ export async function warningOnRest(
 ): Promise<string> {
   if (!hasFilter(options)) return "";
   const { api } = context;
-  const find = async (namespaces: readonly string[]) => {
-    const services = (await servicesIn(api, namespaces)).filter(({ name }) => name === (onlyService ?? name));
-    return (await targetsOf(api, services))
-      .filter(({ instance }) => isSelected(instance, options) && concerns(instance))
-      .map((one) => ({ namespace: one.namespace, name: `${writeInstance(one)} (${one.instance.status})` }));
-  };
+  const find = (namespaces: readonly string[]) => matchesIn(api, namespaces, onlyService, options, concerns);
   const ofOthers =
     options.allNamespaces === true ? "" : await warningOnOthers(context, "matching instance", find);
-  const grants = onlyService === undefined ? (await ownRights(api))?.grants : undefined;
-  const isLimited = grants !== undefined && grants.read?.includes("services") !== true;
+  const isLimited = onlyService === undefined && (await isTokenLimited(api));
   const ofToken = isLimited ? "warning: this covers only the services that your token may read." : "";
   return `${ofOthers}\n${ofToken}`.trim();
 }

@@ -69,16 +69,15 @@ export class Api {
 
   /**
    * Writes. All attempts have the same idempotency key, so the write takes effect once.
-   *
-   * @param waitMs How long the member may wait before it responds, milliseconds. This comes on top of the timeout.
+   * `waitMs`: how long the member may wait before it responds. This comes on top of the timeout.
    */
   async write<T>(
     method: "PUT" | "POST" | "PATCH" | "DELETE",
     path: string,
     body?: unknown,
-    waitMs = 0,
+    { waitMs = 0, headers }: Pick<Call, "waitMs" | "headers"> = {},
   ): Promise<T> {
-    const write = { method, path, body, waitMs, idempotencyKey: crypto.randomUUID() };
+    const write = { method, path, body, waitMs, headers, idempotencyKey: crypto.randomUUID() };
     const response = await this.#ask(write, (call, retries) =>
       this.#cluster.call<T>(call, { ...retries, patienceMs: this.#patience(patienceMs.write) }),
     );
@@ -87,15 +86,10 @@ export class Api {
 
   /**
    * For writes that take no idempotency key, such as changes of the cluster itself. Another member is asked only if
-   * the change was certainly not made.
+   * the change was certainly not made. So read something first: that finds a member that responds.
    */
-  async writeOnce<T>(
-    method: "PUT" | "POST" | "DELETE",
-    path: string,
-    body?: unknown,
-    headers?: Call["headers"],
-  ): Promise<T> {
-    const response = await this.#ask({ method, path, body, headers }, (call, retries) =>
+  async writeOnce<T>(method: "PUT" | "POST" | "DELETE", path: string, body?: unknown): Promise<T> {
+    const response = await this.#ask({ method, path, body }, (call, retries) =>
       this.#cluster.call<T>(call, { ...retries, isOnce: true }),
     );
     return response.body;

@@ -11,6 +11,8 @@ export interface Connection {
   readonly timeoutMs: number;
   readonly token: string | null;
   readonly transport: HttpTransport;
+  /** The option or variable that names a CA. With one, no token is sent without TLS. */
+  readonly ca?: string | undefined;
 }
 
 /** How old the response may be, milliseconds. */

@@ -35,6 +35,9 @@ export async function viewFrom(
   headers: Headers,
 ): Promise<View> {
   const exchange = { server: url, method: "GET", path: "/v1/cluster", headers, timeoutMs } as const;
+  // A member may advertise such an address.
+  if (connection.ca !== undefined && url.startsWith("http:"))
+    return { url, cluster: null, why: `it has no TLS, and ${connection.ca} names a CA`, kind: "unreached" };
   const askedAtMs = Date.now();
   try {
     const response = await connection.transport.request(exchange);

@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
 import { readFileBytes } from "../../base/config/text-file.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { note, print } from "../output/output.ts";
+import { print } from "../output/output.ts";
 
 export const fileOption = [
   "-f, --file <file>",
@@ -26,18 +26,18 @@ export async function givenValue(
   text: string | undefined,
   file: string | undefined,
 ): Promise<Buffer> {
-  if (text === "-" && file === undefined) return inputOrDash();
-  if (text !== undefined && file === undefined) return Buffer.from(text);
-  if (text === undefined && file !== undefined) return bytesOfFile(file);
-  return command.error("error: give either a value or --file");
-}
-
-/** As in `consul kv put KEY -`. A script without input may mean the dash itself. */
-async function inputOrDash(): Promise<Buffer> {
-  const input = process.stdin.isTTY ? null : await bytesOfFile("-");
-  if (input !== null && input.length > 0) return input;
-  note('warning: nothing was piped in, so the value is "-". With --file -, the value is always the input.');
-  return Buffer.from("-");
+  if ((text === undefined) === (file === undefined)) command.error("error: give either a value or --file");
+  if (text !== undefined && text !== "-") return Buffer.from(text);
+  // As in `consul kv put KEY -`.
+  const source = file ?? "-";
+  const value = file === undefined && process.stdin.isTTY ? Buffer.alloc(0) : await bytesOfFile(source);
+  // The program before the pipe may have failed.
+  if (source === "-" && value.length === 0)
+    throw new CommandFailure(
+      exitCodes.usage,
+      'Nothing was piped in, so nothing was changed. To store an empty value, write "". To store a dash, pipe it in.',
+    );
+  return value;
 }
 
 /** A pipe or a file gets the exact bytes. A terminal gets text, with its control characters escaped. */

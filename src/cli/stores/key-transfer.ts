@@ -16,7 +16,7 @@ import { decodeKeyFile, encodeKeyFile } from "./key-file.ts";
 export async function exportKeys(
   { api, printDone }: Context,
   store: KeyStoreName,
-  prefix: string,
+  prefix: string | undefined,
   file: string,
 ): Promise<void> {
   const keys: ExportedKey[] = [];
@@ -41,7 +41,9 @@ export async function exportKeys(
   if (keys.length === 0)
     throw new CommandFailure(
       exitCodes.notFound,
-      `No persistent key of ${store} begins with "${prefix}".${leftOut}`,
+      prefix === undefined
+        ? `There is no persistent key in ${store}.${leftOut}`
+        : `No persistent key of ${store} begins with "${prefix}".${leftOut}`,
     );
   await saveFile(file, encodeKeyFile(store, keys));
   const exported = `Exported ${counted(keys.length, "key")}`;

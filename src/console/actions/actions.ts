@@ -261,7 +261,9 @@ function drainActions(
   selection: readonly string[],
   present: () => readonly InstanceJson[],
 ): readonly Action[] {
-  const flags = [...selection, ...(namespace === "default" ? [] : ["-n", namespace])];
+  // Without a service, the command would ask which namespaces are meant.
+  const isImplied = namespace === "default" && selection[0] !== "--host";
+  const flags = [...selection, ...(isImplied ? [] : ["-n", namespace])];
   const isDraining = ({ status }: InstanceJson): boolean => status === "draining";
   const shown = present();
   const [toDrain, toUndrain] = [shown.filter(isDrainable), shown.filter(isDraining)];

@@ -151,7 +151,7 @@ test("a hold names its namespace only to a token that may see it", async () => {
     expect(await (await ask("production", path)).text()).not.toContain("staging");
     expect(await (await ask("reader", path)).text()).toContain("staging");
   }
-  expect((await as("production", "doctor", "-n", "production")).status).toBe(0);
+  expect((await as("production", "doctor")).status).toBe(0);
 });
 
 test("a hold in staging neither hides nor explains a problem in production", async () => {

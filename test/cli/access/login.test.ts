@@ -54,8 +54,8 @@ test("a saved login goes to no other address", async () => {
 });
 
 /** Another page asks the port first. */
-async function signIn({ url, issuer }: WithIssuer): Promise<Ended> {
-  const ended = rollcall("login", "--no-browser", "-s", url);
+async function signIn({ url, issuer }: WithIssuer, ...flags: string[]): Promise<Ended> {
+  const ended = rollcall("login", "--no-browser", "-s", url, ...flags);
   const noted = (): string => vi.mocked(process.stderr).write.mock.calls.join("");
   const callback = await issuer.signIn(
     await waitFor(() => /http:\S+/.exec(noted())?.[0], { what: "the address" }),
@@ -69,6 +69,10 @@ test("a person signs in with a browser, and a request with another state is igno
   const world = await withIssuer();
   expect((await signIn(world)).printed).toContain("ada@example.com is logged in as shop");
   expect((await rollcall("services", "-s", world.url)).status).toBe(0);
+});
+
+test("a person who signs in with a browser gets no token that no rule gives", async () => {
+  expect(await signIn(await withIssuer(), "--as", "admin")).toMatchObject({ status: 7 });
 });
 
 test("login names an issuer that fails, and does not ask the member again", async () => {

@@ -175,18 +175,21 @@ async function withProd(): Promise<string> {
 }
 
 test.each([
-  ["drain --host 10.0.0.1 --yes", 0],
-  ["drain --zone eu --yes", 0],
-  ["drain --host 10.0.0.1 --yes -n empty", 3],
-  ["deregister --host 10.0.0.1 --yes", 0],
-  ["override --host 10.0.0.1 --status down --reason disk --yes", 0],
-  ["instances --host 10.0.0.1", 0],
-])("%s names what it leaves out in other namespaces", async (line, status) => {
-  const words = [...line.split(" "), "-s", await withProd()];
-  const result = await rollcall(...words);
-  expect(result).toMatchObject({ status, noted: expect.stringContaining("prod: pay/p1 (up)") });
-  expect(result.noted).not.toContain("All consumers know");
-  expect((await rollcall(...words, "-A")).noted).not.toContain("warning");
+  "drain --host 10.0.0.1 --yes",
+  "drain --zone eu --yes",
+  "deregister --host 10.0.0.1 --yes",
+  "override --host 10.0.0.1 --status down --reason disk --yes",
+])("%s changes nothing while other namespaces match, until it is told which to cover", async (line) => {
+  const url = await withProd();
+  const run = (...more: string[]) => rollcall(...line.split(" "), ...more, "-s", url);
+  const up = async () => (await rollcall(..."instances -A --status up -o name -s".split(" "), url)).printed;
+  const before = await up();
+  expect(await run()).toMatchObject({ status: 2, noted: expect.stringContaining("prod: pay/p1 (up)") });
+  expect(await up()).toBe(before);
+  await run("-n", "default");
+  expect(await up()).toContain("pay/p1");
+  expect(await run("-A")).toMatchObject({ status: 0 });
+  expect(await up()).not.toContain("pay/p1");
 });
 
 test("other namespaces are named only if something there matches", async () => {
@@ -195,14 +198,14 @@ test("other namespaces are named only if something there matches", async () => {
     (await rollcall(...line.split(" "), "-s", url)).noted;
   expect(await noted("services --unhealthy")).toBe("");
   expect(await noted("instances --host 10.0.0.1 --status down")).toBe("");
-  expect(await noted("drain --host 10.0.0.2 --yes")).not.toContain("warning");
+  expect(await noted("instances --host 10.0.0.1")).toContain("prod: pay/p1 (up)");
+  expect(await noted("drain --host 10.0.0.2 --yes")).toContain("All consumers know");
   await noted("drain pay/p1 -n prod");
-  expect(await noted("drain --host 10.0.0.1 --yes")).not.toContain("warning");
   expect(await noted("undrain --host 10.0.0.1 --yes")).toContain("prod: pay/p1 (draining)");
   expect(await noted("services --unhealthy")).toMatch(/1 unhealthy service\..*\n +prod: pay\n/);
 });
 
-test("a team learns that its drain may not cover the machine, and no name of another team", async () => {
+test("a team must limit its drain of a machine to a namespace, and learns no name of another team", async () => {
   const tokens = [
     aToken("admin"),
     aToken("team", { read: ["default/services"], write: ["default/services"] }),
@@ -213,7 +216,10 @@ test("a team learns that its drain may not cover the machine, and no name of ano
   await noted("admin", "register pay p1 --port 80 -n prod");
   await noted("team", "register web a1 --port 80");
   const ofTeam = await noted("team", "drain -A --yes");
-  expect(ofTeam).toContain("only the services that your token may read");
+  expect(ofTeam).toContain("Nothing was changed. Your token may not read all services");
   expect(ofTeam).not.toMatch(/prod|pay/);
-  expect(await noted("admin", "drain -A --yes")).not.toContain("warning");
+  expect(await noted("team", "drain -n default --yes")).toContain(
+    "1 instance at host 10.0.0.1 will be drained",
+  );
+  expect(await noted("admin", "drain -A --yes")).toContain("pay/p1");
 });

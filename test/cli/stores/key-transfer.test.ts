@@ -91,7 +91,7 @@ test("Consul's own file keeps all 64 bits of its flags, and is exported again by
   const { load, keys, consul } = await cluster();
   await load("consul", ofConsul);
   expect(await consul("GET", "kv/shop/flags")).toContain('"Flags":18446744073709551615');
-  expect((await keys("export", "consul", "")).printed).toBe(ofConsul);
+  expect((await keys("export", "consul", "--all")).printed).toBe(ofConsul);
   expect(await load("consul", ofConsul.replace("551615", "551614"))).toMatchObject(failed(4, "shop/flags"));
   const ofPowerShell = Buffer.from(`\ufeff${ofConsul.replaceAll("\n", "\r\n")}`, "utf16le");
   expect((await load("consul", ofPowerShell)).printed).toContain("0 created, 0 replaced");
@@ -103,7 +103,7 @@ test("a locked Consul key is exported unless it ends with its session, and a rep
     const { ID } = JSON.parse(await consul("PUT", "session/create", JSON.stringify({ Behavior })));
     await consul("PUT", `kv/${Behavior}?acquire=${ID}`, "1");
   }
-  const { printed, noted } = await keys("export", "consul", "");
+  const { printed, noted } = await keys("export", "consul", "--all");
   expect(JSON.parse(printed)).toMatchObject([{ key: "release" }]);
   expect(noted).toContain("Left out: 1 ephemeral key.");
   await load("consul", [entry("release", "2")], "--if-present", "overwrite");
@@ -133,7 +133,7 @@ test.each(["missing", "different"])(
     const { printed } = await from.keys("export", "zookeeper", "/a/");
     expect(printed).toContain('{"key":"/a/locks","valueBase64":"","isContainer":true}');
     expect(await to.load("zookeeper", printed, "--if-present", "overwrite")).toMatchObject({ status: 0 });
-    expect((await to.keys("export", "zookeeper", "")).printed).toBe(printed);
+    expect((await to.keys("export", "zookeeper", "--all")).printed).toBe(printed);
     expect(await after.children("/a")).toEqual([item.slice(3), "locks", "null", "secret"]);
     await expect(after.data("/a/secret")).rejects.toThrow("noAuth");
     expect(await (await after.authenticate("ada:secret")).acl("/a/secret")).toEqual([`31 digest:${id}`]);
@@ -215,13 +215,16 @@ test.each([
   ["a mistake in line 1", ""],
   ["is missing at the end", ofConsul.slice(0, -3)],
   ["nested too deeply", "[".repeat(100_000)],
-  ["not a file of keys export", "{}"],
   ["for the store etcd", '{"store": "etcd", "keys": []}'],
-  ["line 2: value is missing", '[\n{"key": "a"}]'],
+  ["line 2: key is missing", '[\n{"value": ""}]'],
   ["value must be a string in Base64", '[{"key": "a", "value": "my password"}]'],
   ['unknown field "vaule"', '[{"key": "a", "vaule": ""}]'],
   ["is repeated", '[{"key": "a", "value": "", "key": "b"}]'],
   ["at most 64 bits", ofConsul.replace("551615", "551616")],
+  ["must have the form [{", '{"a": "b"}'],
+  ['store must be "etcd" or "zookeeper"', '{"store": "ZOOKEEPER", "keys": []}'],
+  ["Value must be a string in Base64", '[{"Key": "a", "Value": "db.example.com:5432"}]'],
+  ["repeated in another case", '[{"key": "a", "Key": "b"}]'],
   ["name different keys", '[{"key": "a", "value": "", "keyBase64": "/w=="}]'],
 ])('a file with the error "%s" changes nothing', async (words, text) => {
   const { load, member } = await cluster();
@@ -237,7 +240,7 @@ test.each(keyStoreNames)("a team moves its own keys of %s, but no part of a wide
   expect(member.submitted).toEqual([]);
   expect(await load(store, own, "--token", "team")).toMatchObject({ status: 0 });
   expect((await keys("export", store, "/a/", "--token", "team")).printed).toBe(readFileSync(file, "utf8"));
-  for (const prefix of ["", "/a"])
+  for (const prefix of ["--all", "/a"])
     expect(await keys("export", store, prefix, "--token", "team")).toMatchObject({ status: 7, printed: "" });
   // Not even a dry run confirms a guess of another team's value.
   await load(store, [entry("/b")], "--token", "admin");
@@ -276,6 +279,16 @@ test.each(keyStoreNames)("many keys, long names and large values of %s go in par
   // The old values count towards the size of a transaction.
   const small = large.map(({ key }) => entry(key));
   expect((await load(store, small, "--if-present", "overwrite")).printed).toContain("4 replaced");
+});
+
+test("the files that consul kv import takes are imported", async () => {
+  const { load, keys } = await cluster();
+  const content = `[{"key": "folder/"}, {"key": "wrapped", "flags": null, "value": "YWJj\\nZGVm\\n"},
+    {"LockIndex": 1, "Key": "read", "Flags": 18446744073709551615, "Value": "MQ==", "Session": "s", "CreateIndex": 7, "ModifyIndex": 7}]`;
+  expect(await load("consul", content)).toMatchObject({ status: 0 });
+  expect((await keys("export", "consul", "--all")).printed.replaceAll(/\s/g, "")).toBe(
+    '[{"key":"folder/","flags":0,"value":""},{"key":"read","flags":18446744073709551615,"value":"MQ=="},{"key":"wrapped","flags":0,"value":"YWJjZGVm"}]',
+  );
 });
 
 test("an export without keys creates no file, and none overwrites a file", async () => {

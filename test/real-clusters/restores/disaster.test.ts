@@ -171,6 +171,9 @@ test("an entry that stops every member is skipped as the manual says, and nothin
   expect(recover().stdout).toContain(`log entry ${index} cannot be applied: a planted bug`);
   expect(recover("--skip-entry", "999").stdout).toContain(`log entry ${index} cannot be applied`);
   expect((await command("inspect", leader.settings.dataFolder)).said).toContain("register default/poison/a");
+  expect((await command("inspect", leader.settings.dataFolder, "--entries", "0")).said).not.toContain(
+    "register default/poison/a",
+  );
   const recovered = recover(
     "--skip-entry",
     index,
