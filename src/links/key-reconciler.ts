@@ -79,10 +79,13 @@ export class KeyReconciler implements Planner<Key> {
     const [puts, removals]: [Put<Key>[], KeyEntry[]] = [[], []];
     const [skipped, incomplete]: [Note[], Note[]] = [[], []];
     let pending = 0;
+    const skip = (pair: Pair, why: string): void =>
+      void skipped.push({ id: pair.name, why, values: valuesOf(pair) });
     /** Counts a difference, and says whether it is time to write it. */
-    const isDue = ({ name, original, present }: Pair): boolean => {
+    const isDue = (pair: Pair): boolean => {
+      const { name, original, present } = pair;
       const result = this.#attempts.resultOf(name, { present, digest: original?.digest ?? null });
-      if (typeof result === "string") skipped.push({ id: name, why: result });
+      if (typeof result === "string") skip(pair, result);
       else pending += 1;
       return result === undefined;
     };
@@ -99,13 +102,13 @@ export class KeyReconciler implements Planner<Key> {
         continue;
       }
       const obstacle = obstacleOf(pair);
-      if (obstacle !== undefined) skipped.push({ id, why: obstacle });
+      if (obstacle !== undefined) skip(pair, obstacle);
       else if (original === undefined) {
         if (isCopy(history) && this.#deleted.has(id)) {
           if (isDue(pair)) removals.push(present!);
-        } else if (!isFolder(id)) skipped.push({ id, why: this.#onlyAtTarget });
+        } else if (!isFolder(id)) skip(pair, this.#onlyAtTarget);
       } else if (present !== undefined && !isCopy(history) && !isPlaceholder(pair, isFolder))
-        skipped.push({ id, why: "the two sides have different values, and the link wrote neither" });
+        skip(pair, "the two sides have different values, and the link wrote neither");
       else if (isDue(pair)) {
         const { value, digest } = original;
         puts.push({ copy: { id, value, digest, omitted: value.omitted }, present });
@@ -163,6 +166,11 @@ export class KeyReconciler implements Planner<Key> {
       this.#isInLedger?.(present);
     return { present, shared: isShared ? digest : null, sent: [], isReplaced: false };
   }
+}
+
+/** The value of a lock or an election changes with its holder, and is no setting. */
+function valuesOf({ original, present }: Pair): string {
+  return [original, present].map((key) => key && (isPersistent(key.value) ? key.digest : "held")).join();
 }
 
 /** Whether the target still has the last value that both sides shared. */

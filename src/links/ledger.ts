@@ -93,6 +93,11 @@ export class Ledger {
       .some((form) => this.#stored.has(form) || this.#stored.has(this.#expectedForm(form)));
   }
 
+  /** A digest of values that others may see. Null until there is a secret. */
+  keyed(digest: string): string | null {
+    return this.#secret === null ? null : this.#storedForm(digest);
+  }
+
   /** It stays on the page of its digest, so that one write turns an expected value into a shared one. */
   #expectedForm(form: string): string {
     return form[0] + digestOf(this.#direction, form).slice(1);

@@ -9,7 +9,7 @@ import { LinkError, reasonOf } from "./link-error.ts";
 import { takeoverMs } from "./link.ts";
 import { whenListed } from "./list-once.ts";
 import { rollcall } from "../base/lib/own-command.ts";
-import { readRecord, recordFor, type LinkRecord } from "./record.ts";
+import { readRecord, recordFor, removalOf, storePermanently, type LinkRecord } from "./record.ts";
 import { isLinkName, type LinkSettings } from "./settings.ts";
 import type { LinkContext } from "./context.ts";
 import { checkEnds } from "./ends.ts";
@@ -54,7 +54,7 @@ export async function dryRun(
 }
 
 /**
- * Removes the copies of instances and providers' keys, then the link's record. Returns the number of copies.
+ * Removes the copies of instances and providers' keys, then the link's record, and notes the removal. Returns the number of copies.
  * `isHereOnly`: the other registry is not asked.
  */
 export async function removeLink(
@@ -73,13 +73,15 @@ export async function removeLink(
       ({ isHome }) => isHome === true || !isHereOnly,
       over,
     );
+    const removal = removalOf(name);
+    await storePermanently(registry, removal, {}, { signal });
     const path = instancesPath(linksNamespace, ledgerService(name));
     const pages = (
       await registry.call<ServiceList>({ method: "GET", path, query: "?consistency=linearizable", signal })
     ).body;
     const remove = (place: InstanceName) =>
       registry.call({ method: "DELETE", path: instancePath(place), signal });
-    for (const page of pages.instances) await remove(page);
+    for (const page of pages.instances) if (page.id !== removal.id) await remove(page);
     await remove(secretOf(name)).catch(unlessNoSecret);
     await remove({ namespace: linksNamespace, service: name, id: recordId });
   } finally {

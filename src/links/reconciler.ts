@@ -36,6 +36,8 @@ export interface Note {
   readonly why: string;
   /** Of a provider. */
   readonly service?: string | undefined;
+  /** Of a persistent key that differs: changes with the value of either side. */
+  readonly values?: string;
 }
 
 export interface Plan<Value> {

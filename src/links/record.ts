@@ -9,7 +9,8 @@ import { instancePath, servicesPath } from "../client/cluster/paths.ts";
 import type { Registry } from "../client/registry.ts";
 import type { DeclarationChange } from "../client/types.ts";
 import { digestsIn, recordId, type KeysDirection, type Question } from "../api/diagnosis/links.ts";
-import { linksNamespace } from "../base/lib/link-marks.ts";
+import { ledgerService, linksNamespace } from "../base/lib/link-marks.ts";
+import { rollcall } from "../base/lib/own-command.ts";
 import { hostsOf, parseAddress } from "./address.ts";
 import { LinkError } from "./link-error.ts";
 import { defaultSettings, isUnder, providerPrefixes, type LinkSettings } from "./settings.ts";
@@ -106,7 +107,28 @@ export async function readRecord(
   }
 }
 
-/** The record for a run with these settings. It is not stored yet. Throws a LinkError if they would strand copies. */
+/** It exists from `links remove` until `links allow`. It takes the place of the ledger, so it needs no other right. */
+export function removalOf(name: string): Required<Place> {
+  return { namespace: linksNamespace, service: ledgerService(name), id: "removal" };
+}
+
+/** A unit file may start the old command again. As a new link, it would bring back the keys that were deleted here. */
+async function mustNotBeRemoved(registry: Registry, name: string, signal: AbortSignal): Promise<void> {
+  try {
+    await registry.instance(removalOf(name), { consistency: "linearizable", signal });
+  } catch (error) {
+    if (error instanceof RegistryError && error.status === 404) return;
+    throw error;
+  }
+  throw new LinkError(
+    `The link ${name} was removed. Remove what starts it. To copy from the other registry again, first run: ${rollcall} links allow ${name}`,
+  );
+}
+
+/**
+ * The record for a run with these settings. It is not stored yet. Throws a LinkError if they would strand copies, or if the
+ * link was removed.
+ */
 export async function recordFor(
   registry: Registry,
   name: string,
@@ -114,6 +136,8 @@ export async function recordFor(
   signal: AbortSignal,
 ): Promise<LinkRecord> {
   const stored = await readRecord(registry, name, signal);
+  // Second, because a removal writes this before it deletes the record.
+  await mustNotBeRemoved(registry, name, signal);
   const settings = isNamespaceFromUrl && stored ? { ...given, namespace: stored.settings.namespace } : given;
   const hasExported = stored?.hasExported === true || Object.keys(settings.exports).length > 0;
   if (stored === null) {

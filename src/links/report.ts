@@ -1,9 +1,13 @@
 /** Sums up the sides and flows of a link as the report that it registers. */
 
-import { acknowledgedMax, type KeysDirection, type LinkReport } from "../api/diagnosis/links.ts";
+import {
+  acknowledgedMax,
+  type KeysDirection,
+  type LinkReport,
+  type ReportedNote,
+} from "../api/diagnosis/links.ts";
 import { compareText, joinNames } from "../base/lib/names.ts";
 import { cut, fitted, leftIn, remainsFrom, sampleOf } from "./remains.ts";
-import type { Note } from "./reconciler.ts";
 import { digestOf } from "./side.ts";
 import type { Wiring } from "./wiring.ts";
 
@@ -15,14 +19,21 @@ export interface WorkerState {
   readonly acknowledged: ReadonlySet<string>;
 }
 
-/** A provider gets a new id with each deployment, so the digest of its note has its service instead. */
+/**
+ * A provider gets a new id with each deployment, so the digest of its note has its service instead. That of a key that
+ * differs covers its values, so an acknowledgement ends when one of them changes.
+ */
 function notesOf(wiring: Wiring, { keysDirection, acknowledged }: WorkerState) {
   const all = (["skipped", "incomplete"] as const).flatMap((kind) =>
     wiring.flows(keysDirection).flatMap(({ name, lastPlan }) =>
-      (lastPlan?.[kind] ?? []).map(({ id, why, service }) => ({
+      (lastPlan?.[kind] ?? []).map(({ id, why, service, values }) => ({
         id,
         why,
-        digest: digestOf(name, service ?? id, why),
+        isKey: values !== undefined,
+        digest:
+          values === undefined
+            ? digestOf(name, service ?? id, why)
+            : (wiring.ledgers[keysDirection]?.keyed(digestOf(name, id, why, values)) ?? ""),
       })),
     ),
   );
@@ -32,9 +43,11 @@ function notesOf(wiring: Wiring, { keysDirection, acknowledged }: WorkerState) {
   return { known, open };
 }
 
-/** The digests that `links acknowledge` adds to the record. One beyond the limit tells it that there are too many. */
+/** The digests that `links acknowledge` adds to the record if no key is named. One beyond the limit tells it that there are too many. */
 export function unacknowledgedIn(wiring: Wiring, workerState: WorkerState): readonly string[] {
-  const digests = new Set(notesOf(wiring, workerState).open.map(({ digest }) => digest));
+  const digests = new Set(
+    notesOf(wiring, workerState).open.flatMap(({ digest, isKey }) => (isKey ? [] : digest)),
+  );
   return [...digests].sort().slice(0, acknowledgedMax + 1);
 }
 
@@ -57,8 +70,15 @@ export function reportOf(
   );
   const { known, open } = notesOf(wiring, workerState);
   const kept = flows.flatMap(({ lastPlan }) => lastPlan?.kept.map(({ id }) => id) ?? []);
-  const notes = [...open, ...kept.map((id) => ({ id, why: "kept, although its original is missing" }))];
-  const shorten = ({ id, why }: Note): Note => ({ id: cut(id), why: cut(why) });
+  const notes = [
+    ...open.map(({ id, why, isKey, digest }) => ({ id, why, ...(isKey && { keyDigest: digest }) })),
+    ...kept.map((id) => ({ id, why: "kept, although its original is missing" })),
+  ];
+  const shorten = ({ id, why, keyDigest }: ReportedNote): ReportedNote => ({
+    id: cut(id),
+    why: cut(why),
+    ...(keyDigest !== undefined && { keyDigest }),
+  });
   const counts = flows.map(({ name, lastPlan: plan }) => ({
     name,
     copies: plan?.copies.length ?? 0,

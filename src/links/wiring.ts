@@ -45,6 +45,7 @@ export class Wiring {
     keys: null,
   };
   homeKeys: Followed<Key, KeySide> | null = null;
+  readonly ledgers: Partial<Record<KeysDirection, Ledger>> = {};
   /** Whether `--keys` covers a key. Dubbo's keys have their own flows. */
   readonly isCopiedKey: (key: Key) => boolean;
   readonly #context: LinkContext;
@@ -191,7 +192,7 @@ export class Wiring {
       }
       if (hasDubboKeys(kind) && isOn) add({ name: `Dubbo mappings ${way}`, rules: sharedRules(agreed) });
       if (settings.keys.length === 0) continue;
-      const ledger = new Ledger(registry, name, way);
+      const ledger = (this.ledgers[way] = new Ledger(registry, name, way));
       const reconciler = new KeyReconciler(source.listing, target.listing, isCopiedKey);
       add(
         {

@@ -15,6 +15,7 @@ import { survey } from "../../src/links/survey.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { nacosRoutes } from "../../src/protocols/nacos/http/routes.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
+import { nameItself } from "../cli/served-member.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serve } from "../protocols/native/harness.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
@@ -34,7 +35,7 @@ async function serveWith(kind: "etcd" | "zookeeper" | "nacos") {
   const port = await (kind === "nacos"
     ? server.open(anyPort, nacosRoutes, "nacos")
     : server.openProtocol(anyPort, kind === "etcd" ? (shared) => etcdServer(shared, []) : zooKeeperServer));
-  return { url, port, at: `127.0.0.1:${port}` };
+  return { url, member, port, at: `127.0.0.1:${port}` };
 }
 
 async function surveyed(home: string, given: Partial<LinkSettings> & Pick<LinkSettings, "url">) {
@@ -362,17 +363,48 @@ test("after an acknowledgement, only another service or reason makes a link inco
   await expectReport("incomplete", 73, 0);
 });
 
-test("a key whose difference is acknowledged is still listed, and still stops a reversal", async () => {
+test("a key that differs is acknowledged by name and for its present values, and is never in sync", async () => {
   const [home, old] = await Promise.all([serveWith("etcd"), serveWith("etcd")]);
+  await nameItself(home.member, home.url);
   const { keys } = protocols.etcd;
   await Promise.all([keys!.write(home.at, "limit", "one"), keys!.write(old.at, "limit", "two")]);
   const context = linkContext(home.url, "old");
   startLink(context, { url: `etcd://${old.at}`, gateway: `etcd://${home.at}`, keys: [keys!.prefix] });
   await expectSoon(() => statusOf(context)).toMatchObject({ state: "incomplete" });
-  await command(home.url, "links", "acknowledge", "old");
+  const acknowledge = (...names: string[]) => command(home.url, "links", "acknowledge", "old", ...names);
+  expect(await acknowledge()).toMatchObject({ status: 4, stderr: expect.stringContaining("/config/limit") });
+  expect((await acknowledge("/config/misspelt")).status).toBe(3);
+  expect((await acknowledge("/config/limit")).status).toBe(0);
 
+  expect((await command(home.url, "doctor")).stdout).toMatch(
+    /Found no problem.*acknowledged keys that differ/s,
+  );
   expect((await command(home.url, "links", "status", "old")).stdout).toMatch(
-    /in sync.*ACKNOWLEDGED.*\/config\/limit.*Not equal on both sides/s,
+    /keys differ.*ACKNOWLEDGED.*\/config\/limit.*Not equal on both sides/s,
   );
   expect((await command(home.url, "links", "reverse", "old")).stderr).toContain("They have 1 difference");
+  await keys!.write(old.at, "limit", "three");
+  await expectSoon(() => statusOf(context)).toMatchObject({ state: "incomplete" });
+});
+
+test("a removed link does not run again until an operator allows it", async () => {
+  const [home, old] = await Promise.all([serveWith("etcd"), serveWith("etcd")]);
+  await nameItself(home.member, home.url);
+  const context = linkContext(home.url, "old");
+  const [url, gateway] = [`etcd://${old.at}`, `etcd://${home.at}`];
+  const link = startLink(context, { url, gateway, keys: [""] });
+  await expectSoon(() => statusOf(context)).toMatchObject({ state: "in sync" });
+  await link.stop();
+  expect((await command(home.url, "links", "remove", "old")).status).toBe(0);
+
+  expect(
+    await command(home.url, "links", "run", "old", url, "--gateway", gateway, "--all-keys"),
+  ).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining("links allow old"),
+  });
+  expect((await command(home.url, "doctor")).stdout).not.toContain("link");
+  expect((await command(home.url, "links", "allow", "old")).status).toBe(0);
+  startLink(context, { url, gateway, keys: [""] });
+  await expectSoon(() => statusOf(context)).toMatchObject({ state: "in sync" });
 });

@@ -66,8 +66,7 @@ test("`links reverse` names a prefix that is not copied, and `links settle` fetc
   await reaches("in sync");
   const stderr = expect.stringContaining("flags/b");
   expect(await links("reverse", "--direction", "out")).toMatchObject({ status: 4, stderr });
-  expect(await links("reverse")).toMatchObject({ status: 0, stderr });
-  expect((await links("reverse", "--direction", "in")).status).toBe(0);
+  expect(await links("reverse")).toMatchObject({ status: 4, stderr });
   expect((await links("reverse", "--direction", "out", "--partial")).status).toBe(0);
   await first.stop();
   startLink(context, { ...settings, keys: ["config/", "flags/"] });

@@ -68,7 +68,7 @@ test("Dubbo's mappings end up united on both sides, and a protected znode is rep
       .toEqual(["new", "old"]);
   await expect
     .poll(async () => (await statusOf(context))?.report?.notes.items)
-    .toEqual([{ id: "/config/read-only", why: "it has an ACL, which a copy would not have" }]);
+    .toMatchObject([{ id: "/config/read-only", why: "it has an ACL, which a copy would not have" }]);
 });
 
 test("an instance that Rollcall only shows as a key is exported to etcd under a lease, and leaves again", async () => {

@@ -25,7 +25,9 @@ const bookmark = line("BOOKMARK", { metadata: { resourceVersion: "7" } });
 /** A page is its slices, or the status of its failure. */
 async function apiServer(...pages: (readonly object[] | number)[]) {
   const watches: ServerResponse[] = [];
+  const namespace = { status: 200 };
   const server = createServer(({ url = "" }, response) => {
+    if (url.startsWith("/api/v1/namespaces/")) return void response.writeHead(namespace.status).end();
     const query = new URLSearchParams(url.split("?")[1]);
     if (query.has("watch")) return void watches.push(response);
     const index = Number(query.get("continue"));
@@ -40,7 +42,7 @@ async function apiServer(...pages: (readonly object[] | number)[]) {
     await expect.poll(() => watches.length).toBeGreaterThan(0);
     return watches.shift()!;
   };
-  return { at: `127.0.0.1:${(server.address() as AddressInfo).port}`, pages, nextWatch };
+  return { at: `127.0.0.1:${(server.address() as AddressInfo).port}`, pages, namespace, nextWatch };
 }
 
 async function linkTo(...servers: readonly { at: string }[]) {
@@ -60,6 +62,22 @@ test("an expired watch leads to a new list, which counts only with all of its pa
   expect(await listed(link, "web")).toHaveLength(1);
   server.pages[1] = [];
   await expectIn("web").toEqual([]);
+});
+
+test.for([
+  [404, "Kubernetes has no namespace shop"],
+  [403, "It is not known whether"],
+] as const)("a link to an empty namespace that responds with %i is not in sync", async ([status, why]) => {
+  const server = await apiServer([]);
+  server.namespace.status = status;
+  const { link } = await linkTo(server);
+  const state = () => expect.poll(() => statusOf(link));
+  await state().toMatchObject({
+    state: "incomplete",
+    report: { missingRights: [expect.stringContaining(why)] },
+  });
+  server.namespace.status = 200;
+  await state().toMatchObject({ state: "in sync" });
 });
 
 test("a watch goes on from its last bookmark", async () => {

@@ -132,5 +132,7 @@ test("configurations are copied from a Nacos cluster whose database cannot read 
     "IllegalArgumentException:RowMapper must not be null",
   ]);
   await expectCopied(old, home, { content: "1" });
-  await expectSoon(notes).toEqual([{ id: "APP/a", why: expect.stringContaining("cannot say whether") }]);
+  await expectSoon(notes).toMatchObject([
+    { id: "APP/a", why: expect.stringContaining("cannot say whether") },
+  ]);
 });

@@ -30,6 +30,13 @@ export interface FlowReport {
   readonly skipped: number;
 }
 
+export interface ReportedNote {
+  readonly id: string;
+  readonly why: string;
+  /** Of a persistent key that differs: what `links acknowledge` stores for its present values. Empty if it cannot yet. */
+  readonly keyDigest?: string;
+}
+
 /** It changes only when something happens, so an idle link causes no revision. */
 export interface LinkReport {
   /** Sides that cannot be read, and flows that cannot write. `since`: milliseconds since 1970. */
@@ -38,7 +45,7 @@ export interface LinkReport {
   /** An earlier release lacks it. Its process may delete or replace keys that differ when it is reversed. */
   readonly comparesBothWays?: true;
   /** What was skipped, held or copied in part. */
-  readonly notes: Sample<{ readonly id: string; readonly why: string }>;
+  readonly notes: Sample<ReportedNote>;
   /** The notes that an operator has acknowledged. They are not in `notes`. An earlier release has none. */
   readonly acknowledged?: LinkReport["notes"];
   /** What is still at the old registry, as far as the link follows it. Null for Kubernetes and regions. */
@@ -86,9 +93,9 @@ export interface Link {
   readonly url: string;
   /**
    * `copying`: it has differences to write. `incomplete`: it lacks a right, or something cannot be copied as it is.
-   * `stale`: it cannot read or write a side.
+   * `keys differ`: an operator has acknowledged that. `stale`: it cannot read or write a side.
    */
-  readonly state: "in sync" | "copying" | "incomplete" | "stale" | "stopped";
+  readonly state: "in sync" | "keys differ" | "copying" | "incomplete" | "stale" | "stopped";
   readonly standbys: number;
   /** Null while no process works. */
   readonly report: LinkReport | null;
@@ -154,7 +161,10 @@ export function stateOf(report: LinkReport | null): Link["state"] {
   if (report === null) return "stopped";
   if (report.failures.length > 0) return "stale";
   if (report.missingRights === null || report.flows.some(({ pending }) => pending !== 0)) return "copying";
-  return isIncomplete(report) ? "incomplete" : "in sync";
+  if (isIncomplete(report)) return "incomplete";
+  return report.flows.some(({ name, skipped }) => name.startsWith("keys ") && skipped > 0)
+    ? "keys differ"
+    : "in sync";
 }
 
 /** Copies of providers that are kept after a doubtful list do not count: they go by themselves. */

@@ -15,6 +15,7 @@ import { requestsInWords } from "../../api/diagnosis/speed.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { isToleranceUnknown, unconfirmedInWords } from "../../api/diagnosis/weaknesses.ts";
 import type { Command } from "commander";
+import { differencesOf } from "../links/link-status.ts";
 import type { Api } from "../requests/api.ts";
 import { contextOf } from "../context.ts";
 import {
@@ -78,6 +79,7 @@ export function define(command: Command): void {
       (one) => !isUnasked(one),
     );
     const agents = await examineAgents(api, services).catch(orNone);
+    const ofLinks = await differencesOf(api, services).catch(orNone);
     const unexplained = services.filter((one) => !isExplainedByAgents(one, agents));
     // It waits for every member, and a member that does not respond is the finding then.
     const isWhole = cluster.members.every(({ reachable }) => reachable);
@@ -107,9 +109,16 @@ export function define(command: Command): void {
       : cluster.members.find(({ id }) => id === cluster.member)?.clientUrl;
     const { remarks, notCompared } = comparison;
     const unconfirmed = isToleranceUnknown(cluster) ? unconfirmedInWords(cluster) : "";
-    const hasReservations = [relayed, notAsked, splits, remarks, notCompared, unsure, unconfirmed].some(
-      ({ length }) => length > 0,
-    );
+    const hasReservations = [
+      ofLinks,
+      relayed,
+      notAsked,
+      splits,
+      remarks,
+      notCompared,
+      unsure,
+      unconfirmed,
+    ].some(({ length }) => length > 0);
     const text =
       problems.length === 0
         ? `${looked} ${hasReservations ? "Found no problem." : "All is well."}`
@@ -126,6 +135,7 @@ export function define(command: Command): void {
         : "",
       unsure,
       ...splits.map(splitInWords),
+      ...ofLinks,
       learnersInWords(cluster),
       ...[...load].map(([member, requests]) => requestsInWords(member, requests)),
       ...openAccess.map(({ state, advice }) => `${state}\n${advice}`),

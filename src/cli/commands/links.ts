@@ -8,6 +8,7 @@ import { acknowledge, clearAcknowledged } from "../links/link-acknowledge.ts";
 import type { CredentialOptions, RemoveOptions, RunOptions, SettleOptions } from "../links/link-process.ts";
 import type { ReverseOptions } from "../links/link-reverse.ts";
 import { showLink, showLinks } from "../links/link-status.ts";
+import { refuseTyped } from "../unused-options.ts";
 
 /** Loads the adapters, which `links status` does not need. */
 const processes = () => import("../links/link-process.ts");
@@ -43,6 +44,7 @@ export function define(link: Command): void {
       "also copies the persistent keys or configurations with this prefix; repeatable",
       collect,
     )
+    .addOption(new Option("--all-keys", "the same for all of them").conflicts("keys"))
     .option("--moved-from <url>", "the URL that the link's registry had before it moved to other hosts")
     .option("--selector <labels>", "Kubernetes: the Services to import", defaultSettings.selector)
     .option("--export <service[=name]>", "Kubernetes: makes this service a Service; repeatable", collect)
@@ -68,14 +70,17 @@ export function define(link: Command): void {
         .argParser((text) => Math.max(duration(text), 50))
         .default(defaultSettings.pollMs, "2s"),
     )
-    .option("--metrics-listen <host:port>", "serves /metrics for Prometheus there", listenAddress)
+    .addOption(
+      new Option("--metrics-listen <host:port>", "serves /metrics for Prometheus there")
+        .argParser(listenAddress)
+        .conflicts("dryRun"),
+    )
     .addHelpText("after", runHelp)
-    .action(async (name: string, url: string, options: RunOptions) =>
-      (await processes()).run(contextOf(run), name, url, {
-        ...options,
-        isNamespaceGiven: run.getOptionValueSourceWithGlobals("namespace") !== "default",
-      }),
-    );
+    .action(async (name: string, url: string, options: RunOptions) => {
+      if (options.dryRun !== true) refuseTyped(run, ["output"], "without --dry-run");
+      const isNamespaceGiven = run.getOptionValueSourceWithGlobals("namespace") !== "default";
+      await (await processes()).run(contextOf(run), name, url, { ...options, isNamespaceGiven });
+    });
   addCredentials(run);
 
   const status = link
@@ -93,11 +98,16 @@ export function define(link: Command): void {
   const accept = link
     .command("acknowledge")
     .argument("<name>")
+    .argument(
+      "[keys...]",
+      "persistent keys that differ, with their present values (default: all else that is listed)",
+    )
     .description("accepts what the link cannot copy now, so that its alert fires only for something new")
     .option("--clear", "withdraws all acknowledgements instead")
-    .action((name: string, { clear }: { readonly clear?: true }) =>
-      (clear ? clearAcknowledged : acknowledge)(contextOf(accept), name),
-    );
+    .action((name: string, keys: readonly string[], { clear }: { readonly clear?: true }) => {
+      if (clear && keys.length > 0) accept.error("error: give keys or --clear, not both");
+      return (clear ? clearAcknowledged : acknowledge)(contextOf(accept), name, keys);
+    });
 
   const reverse = link
     .command("reverse")
@@ -143,6 +153,12 @@ export function define(link: Command): void {
       (await processes()).remove(contextOf(remove), name, options),
     );
   addCredentials(remove);
+
+  const allow = link
+    .command("allow")
+    .argument("<name>")
+    .description("lets a link that was removed run again, as a new link")
+    .action(async (name: string) => (await processes()).allow(contextOf(allow), name));
 
   const clean = link
     .command("clean")

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import {
   acknowledgedMax,
   acknowledgementsIn,
+  howToSettle,
   linkOf,
   recordId,
   whyNotWorking,
@@ -26,7 +27,12 @@ async function store(api: Api, name: string, digests: readonly string[]): Promis
   await api.write("PATCH", path, { metadata: { acknowledged: digests.join(",") } });
 }
 
-export async function acknowledge({ api, printDone }: Context, name: string): Promise<void> {
+/** `keys`: persistent keys that differ. Without any, all other notes are acknowledged. */
+export async function acknowledge(
+  { api, printDone }: Context,
+  name: string,
+  keys: readonly string[],
+): Promise<void> {
   const link = await existingLink(api, name);
   const refusal = (why: string) => new CommandFailure(exitCodes.conflict, `Nothing was acknowledged. ${why}`);
   if (
@@ -38,7 +44,17 @@ export async function acknowledge({ api, printDone }: Context, name: string): Pr
   if (link.report.acknowledged === undefined)
     throw refusal("The link's process is of an earlier release. Restart it with this release.");
   const { stored, open } = acknowledgementsIn(await instancesOf(api, name));
-  const digests = new Set([...stored, ...open]);
+  const { notes, acknowledged: known } = link.report;
+  const named = keys.flatMap((key) => {
+    const digest = notes.items.find(({ id, keyDigest }) => id === key && keyDigest)?.keyDigest;
+    if (digest !== undefined) return digest;
+    if (known.items.some(({ id }) => id === key)) return [];
+    throw new CommandFailure(
+      exitCodes.notFound,
+      `Nothing was acknowledged. ${rollcall} links status ${name} does not list ${key} as a key that differs.`,
+    );
+  });
+  const digests = new Set([...stored, ...(keys.length === 0 ? open : named)]);
   if (digests.size > acknowledgedMax)
     throw refusal(
       `A link keeps ${acknowledgedMax} acknowledgements. Withdraw the old ones with --clear, or copy less with --exclude and --keys.`,
@@ -47,14 +63,21 @@ export async function acknowledge({ api, printDone }: Context, name: string): Pr
 
   for (const giveUpAt = clock.now() + confirmMs; clock.now() < giveUpAt; await sleep(200)) {
     const instances = await instancesOf(api, name);
-    const { acknowledged, missingRights } = linkOf(name, instances)?.report ?? {};
-    if (acknowledged === undefined || acknowledgementsIn(instances).open.some((one) => digests.has(one)))
-      continue;
+    const { acknowledged, missingRights, notes: rest } = linkOf(name, instances)?.report ?? {};
+    const different = rest?.items.filter(({ keyDigest }) => keyDigest !== undefined) ?? [];
+    const waiting = [...acknowledgementsIn(instances).open, ...different.map(({ keyDigest }) => keyDigest!)];
+    if (acknowledged === undefined || waiting.some((one) => digests.has(one))) continue;
     const lines = [
       `The link ${name} has ${counted(acknowledged.total, "acknowledged difference")}. To list them: ${rollcall} links status ${name}`,
       ...(missingRights ?? []).map((sentence) => `! A missing right cannot be acknowledged. ${sentence}`),
     ];
-    return printDone(lines.join("\n"), { name, acknowledged, missingRights });
+    printDone(lines.join("\n"), { name, acknowledged, missingRights });
+    const left = different.filter(({ id }) => keys.length === 0 || keys.includes(id));
+    if (left.length === 0) return;
+    throw new CommandFailure(
+      exitCodes.conflict,
+      `Not acknowledged: ${left.map(({ id }) => id).join(", ")}. A key that differs is acknowledged by name, and only for its present values: ${rollcall} links acknowledge ${name} KEY. ${howToSettle(name)}`,
+    );
   }
   throw new CommandFailure(
     exitCodes.failed,

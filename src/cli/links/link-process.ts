@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { createSecureContext } from "node:tls";
 import { Registry, RegistryError } from "../../client/registry.ts";
+import { instancePath } from "../../client/cluster/paths.ts";
 import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -11,7 +12,7 @@ import { parseAddress } from "../../links/address.ts";
 import { LinkError, reasonOf } from "../../links/link-error.ts";
 import { LinkProcess } from "../../links/link.ts";
 import { dryRun, removeCopiesOf, removeLink, type Step } from "../../links/operations.ts";
-import { readRecord, type LinkRecord } from "../../links/record.ts";
+import { readRecord, removalOf, type LinkRecord } from "../../links/record.ts";
 import { checkSettings, withDefaultNamespace, type LinkSettings } from "../../links/settings.ts";
 import { settleKeys, type Settlement } from "../../links/settle.ts";
 import type { LinkContext } from "../../links/context.ts";
@@ -42,6 +43,7 @@ export interface RunOptions extends CredentialOptions, Pick<LinkSettings, "direc
   readonly movedFrom?: string;
   readonly prefix?: readonly string[];
   readonly keys?: readonly string[];
+  readonly allKeys?: true;
   readonly export?: readonly string[];
   readonly region?: string;
   readonly failover?: LinkSettings["failover"];
@@ -62,10 +64,12 @@ export interface SettleOptions extends CredentialOptions, Pick<Settlement, "keep
 }
 
 export async function run(context: Context, name: string, url: string, options: RunOptions): Promise<void> {
-  let settings = settingsOf(url, context.namespace, options);
+  let settings: LinkSettings;
   try {
+    settings = settingsOf(url, context.namespace, options);
     if (!options.isNamespaceGiven) settings = withDefaultNamespace(settings);
     checkSettings(name, settings);
+    mustProtectToken(context, settings);
   } catch (error) {
     throw error instanceof LinkError ? new CommandFailure(exitCodes.usage, error.message) : error;
   }
@@ -83,6 +87,15 @@ export async function run(context: Context, name: string, url: string, options: 
   });
 }
 
+/** The gateway gets the token too. */
+function mustProtectToken({ connection: { ca } }: Context, { gateway }: LinkSettings): void {
+  if (ca === undefined || gateway === null || /^\w+\+/.test(gateway)) return;
+  const { kind } = parseAddress(gateway);
+  throw new LinkError(
+    `${ca} names a CA, but the token would go to ${gateway} without TLS. Begin --gateway with ${kind}+tls://, or with ${kind}+plain:// if that port has no TLS.`,
+  );
+}
+
 function settingsOf(url: string, namespace: string, options: RunOptions): LinkSettings {
   const { direction, selector, rank, region = null, gateway = null, keys = [], failover = {} } = options;
   const exports = (options.export ?? []).map((text) => {
@@ -98,7 +111,7 @@ function settingsOf(url: string, namespace: string, options: RunOptions): LinkSe
     excluded: options.exclude ?? [],
     gateway,
     prefixes: options.prefix ?? [],
-    keys,
+    keys: options.allKeys === true ? [parseAddress(url).kind === "zookeeper" ? "/" : ""] : keys,
     selector,
     exports: Object.fromEntries(exports),
     region,
@@ -205,6 +218,21 @@ export async function remove(context: Context, name: string, options: RemoveOpti
   });
 }
 
+export async function allow({ api, printDone }: Context, name: string): Promise<void> {
+  const removal = removalOf(name);
+  const path = instancePath(removal);
+  await api.get(`${path}?consistency=linearizable`).catch((error: unknown) => {
+    if (!(error instanceof CommandFailure) || error.exitCode !== exitCodes.notFound) throw error;
+    throw new CommandFailure(exitCodes.notFound, `No link ${name} is marked as removed.`);
+  });
+  await api.write("DELETE", path);
+  printDone(
+    `The link ${name} can run again. It copies persistent keys into this cluster, as every new link does.`,
+    { name },
+    [name],
+  );
+}
+
 async function storedRecord(registry: Registry, name: string, signal: AbortSignal): Promise<LinkRecord> {
   const record = await readRecord(registry, name, signal);
   if (record === null) throw new CommandFailure(exitCodes.notFound, `There is no link ${name}.`);
@@ -267,6 +295,9 @@ async function credentialsOf(options: CredentialOptions, url: string): Promise<L
     const given = await secret();
     if (given !== null && needsUser && user === "")
       throw new Error(`a password for ${kind} needs --remote-user`);
+    if (user !== "" && !needsUser) throw new Error(`${kind} takes a token, and no --remote-user`);
+    if (user !== "" && given === null)
+      throw new Error("--remote-user needs a password, in --remote-secret-file or ROLLCALL_REMOTE_SECRET");
     if (given !== null && !needsUser && cleanToken(given) === null)
       throw new Error(`in ${file ?? "ROLLCALL_REMOTE_SECRET"}, ${tokenRule}`);
     const tls = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };

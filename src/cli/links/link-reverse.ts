@@ -66,8 +66,6 @@ async function check(api: Api, link: Link, direction: KeysDirection, options: Re
       "warning: The link's process is of an earlier release. It has not looked for keys that only the new source has, and will copy them.",
     );
   if (uncopied === null) return;
-  // Scripts that give no direction may move one prefix at a time, and know nothing of --partial.
-  if (options.direction === undefined) return note(`warning: ${uncopied}`);
   throw new CommandFailure(
     exitCodes.conflict,
     `Nothing was reversed. ${uncopied} Restart the link with --keys for them too, or add --partial to leave them there.`,

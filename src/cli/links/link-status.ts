@@ -7,6 +7,8 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import { parallelMax } from "../instances/many.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
 import { instancePath, instancesPath } from "../../client/cluster/paths.ts";
+import type { ServiceJson } from "../../api/types.ts";
+import { isLinkName } from "../../links/settings.ts";
 import type { ServiceList } from "../../client/types.ts";
 import {
   answerIn,
@@ -79,6 +81,17 @@ export async function existingLink(api: Api, name: string): Promise<Link> {
   throw new CommandFailure(exitCodes.notFound, `There is no link ${name}. To list them: ${rollcall} links`);
 }
 
+/** A sentence for each of these links whose acknowledged keys differ. */
+export async function differencesOf(api: Api, services: readonly ServiceJson[]): Promise<readonly string[]> {
+  const own = services.filter(({ namespace, name }) => namespace === linksNamespace && isLinkName(name));
+  const links = await inParallel(own, ({ name }) => readLink(api, name), parallelMax);
+  return links.flatMap((link) =>
+    link?.state === "keys differ"
+      ? `The link ${link.name} has acknowledged keys that differ. To list them: ${rollcall} links status ${link.name}`
+      : [],
+  );
+}
+
 export async function showLinks({ api, printTable }: Context): Promise<void> {
   const names = (await allServices(api, linksNamespace))
     .map(({ name }) => name)
@@ -127,7 +140,7 @@ export async function showLink({ api, style, printDone }: Context, name: string)
         { title: "WHY", of: ({ why }) => why },
       ),
       state === "incomplete" && !report.missingRights?.length
-        ? `To accept these, and be alerted only to new ones: ${rollcall} links acknowledge ${name}`
+        ? `To accept these, and be alerted only to new ones: ${rollcall} links acknowledge ${name}${notes.items.some(({ keyDigest }) => keyDigest !== undefined) ? " KEY" : ""}`
         : "",
       table(
         acknowledged,

@@ -13,6 +13,7 @@ const askEveryMs = 2_000;
 
 const signs = {
   "in sync": "up",
+  "keys differ": "suspect",
   copying: "starting",
   incomplete: "suspect",
   stale: "suspect",
@@ -81,7 +82,8 @@ function LinkSection({ name }: { readonly name: string }) {
       )}
       {state === "incomplete" && !report?.missingRights?.length && (
         <p>
-          To accept what is not copied as it is, run <code>rollcall links acknowledge {name}</code>.
+          To accept what is not copied as it is, run <code>rollcall links acknowledge {name}</code>. Add the
+          names of persistent keys that differ.
         </p>
       )}
       {report && <Details report={report} />}

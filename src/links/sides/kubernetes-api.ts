@@ -66,12 +66,14 @@ export class KubernetesApi {
   readonly http: RemoteHttp;
   readonly slicesPath: string;
   readonly servicesPath: string;
+  readonly #namespace: string;
 
   constructor(remote: Remote) {
     this.http = new RemoteHttp(remote, async () => {
       const token = await remote.secret();
       return token === null ? {} : { authorization: `Bearer ${token}` };
     });
+    this.#namespace = remote.address.path;
     this.slicesPath = `/apis/discovery.k8s.io/v1/namespaces/${remote.address.path}/endpointslices`;
     this.servicesPath = `/api/v1/namespaces/${remote.address.path}/services`;
   }
@@ -88,6 +90,23 @@ export class KubernetesApi {
       next = body.metadata.continue;
       if (!next) return { slices, resourceVersion: body.metadata.resourceVersion };
     }
+  }
+
+  /** In sentences. Kubernetes lists a namespace that does not exist like an empty one. */
+  async doubtsAboutNamespace(signal: AbortSignal): Promise<readonly string[]> {
+    const name = this.#namespace;
+    const { body } = await this.http.read(
+      { path: this.slicesPath + queryString({ limit: 1 }), signal },
+      page,
+    );
+    if (body.items.length > 0) return [];
+    const { status } = await this.http.ask({ path: `/api/v1/namespaces/${name}`, signal });
+    if (status === 200) return [];
+    return [
+      status === 404
+        ? `Kubernetes has no namespace ${name}. Create it, or correct the link's URL.`
+        : `It is not known whether Kubernetes has the namespace ${name}, in which no Service has endpoints (status ${status}). The link needs the right get on namespaces.`,
+    ];
   }
 
   /** `entriesOf` gets all slices of one Service, because an address can move between them. */

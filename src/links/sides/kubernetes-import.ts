@@ -25,6 +25,10 @@ export class KubernetesImport implements Source<LinkedInstance> {
     return this.#api.follow(this.#selector, entriesOf, listener, signal);
   }
 
+  missingRights(signal: AbortSignal): Promise<readonly string[]> {
+    return this.#api.doubtsAboutNamespace(signal);
+  }
+
   close(): void {
     this.#api.http.close();
   }

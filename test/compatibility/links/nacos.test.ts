@@ -114,7 +114,7 @@ test("a copy takes the kind of its service, and a beta release is reported", asy
     { ephemeral: true },
     { ephemeral: true },
   ]);
-  await expectSoon(notes).toEqual([{ id: "APP/a", why: "its beta release is not copied" }]);
+  await expectSoon(notes).toMatchObject([{ id: "APP/a", why: "its beta release is not copied" }]);
   expect(await home.configuration(name)).toMatchObject({ content: "for all" });
 });
 

@@ -44,8 +44,9 @@ test("a link reads every kind of registry over TLS with its secret, and never wi
     const keys = gateways.includes(kind)
       ? ["--gateway", home.urlOf(kind), "--keys", kind === "zookeeper" ? "/config" : "config"]
       : [];
+    const user = ["consul", "rollcall"].includes(kind) ? [] : ["--remote-user", "link"];
     const { status, stdout, stderr } = await rollcall(
-      ["link", "run", "old", old.urlOf(kind), "--dry-run", "--remote-user", "link", ...keys, ...options],
+      ["link", "run", "old", old.urlOf(kind), "--dry-run", ...user, ...keys, ...options],
       {
         ROLLCALL_SERVER: home.server,
         ROLLCALL_TOKEN: home.token,

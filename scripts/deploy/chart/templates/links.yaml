@@ -15,6 +15,7 @@ metadata:
   namespace: {{ $namespace }}
 rules:
   - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }
+  - { apiGroups: [""], resources: [namespaces], verbs: [get] }
 {{- if $link.kubernetes.export }}
   - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [create, update, delete] }
   - { apiGroups: [""], resources: [services], verbs: [get, list, create, delete] }
