@@ -58,13 +58,7 @@ export function consulRoute(
     if (!["", "default"].includes(query.get("partition") ?? String(headers["x-consul-partition"] ?? "")))
       throw invalidArgument([{ pointer: "partition", detail: "must be default" }]);
     const namespace = query.get("ns") ?? String(headers["x-consul-namespace"] ?? "");
-    if (
-      /^\/v1\/(?:kv|txn|session|event)\b/.test(path) &&
-      !["", "default", caller.namespace].includes(namespace)
-    )
-      throw invalidArgument([
-        { pointer: "ns", detail: "is not supported here: only services have namespaces" },
-      ]);
+    if (/^\/v1\/(?:kv|txn|session|event)\b/.test(path)) refuseNamespace(caller, namespace, "ns");
     const call = inNamespace(
       {
         ...opened,
@@ -85,6 +79,12 @@ export function consulRoute(
 
 export function tokenOf({ headers, url = "" }: IncomingMessage): string {
   return String(headers["x-consul-token"] || new URLSearchParams(queryOf(url)).get("token") || "");
+}
+
+/** For keys, sessions and events, where a request for another namespace would reach those of all. */
+export function refuseNamespace(caller: HttpCall["caller"], namespace: string, pointer: string): void {
+  if (!["", "default", caller.namespace].includes(namespace))
+    throw invalidArgument([{ pointer, detail: "is not supported here: only services have namespaces" }]);
 }
 
 /** The call in the namespace that its query or its body names, if one does. */

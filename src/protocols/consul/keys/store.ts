@@ -170,13 +170,13 @@ async function change(
   if (given.verb === "delete-tree" && key.name !== writtenName(call)) return redirectToKey(call, key.name);
   if (key.name === "" && given.verb !== "delete-tree") throw wrong("key", "is missing from the path");
   const flags = query.get("flags") ?? "0";
-  const index = Number(query.get("cas") ?? 0);
+  const index = query.get("cas") ?? "0";
   if (!isFlags(flags)) throw wrong("flags", "must be a whole number of 64 bits");
-  if (!Number.isInteger(index) || index < 0) throw wrong("cas", "must be a whole number");
+  if (!/^\d{1,20}$/.test(index)) throw wrong("cas", "must be a whole number");
   const asked = {
     value: Buffer.alloc(0),
     flags: BigInt(flags),
-    revision: revisionOf(index),
+    revision: revisionOf(Number(index)),
     session: "",
     ...key,
     ...given,

@@ -8,9 +8,9 @@ import { bodySizes, readBytes } from "../../../serving/listeners/http/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
 import type { JsonRules } from "../../../serving/input/json-scan.ts";
 import { inTurns, restOfWriteInTurns } from "../../../serving/overload/long-work.ts";
-import type { ConsulCall } from "../call.ts";
+import { refuseNamespace, type ConsulCall } from "../call.ts";
 import { bodyCounts } from "../translation/definition-fields.ts";
-import { fields, textField } from "../go-formats/fields.ts";
+import { fields, partitionField, textField } from "../go-formats/fields.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys } from "./change.ts";
 import { entryJson, nameBytes } from "./entry.ts";
@@ -34,6 +34,8 @@ const operations = z.array(
         Flags: z.string().refine(isFlags, "must be a whole number of 64 bits").nullish(),
         Index: z.number().min(0).refine(Number.isInteger, "must be a whole number").nullish(),
         Session: textField,
+        Namespace: textField,
+        Partition: partitionField,
       },
       "must be there, because transactions here change only keys",
     ),
@@ -48,7 +50,9 @@ export async function transact(call: ConsulCall): Promise<HttpResponse> {
       "too_large",
       `Transaction contains too many operations (${body.length} > ${operationsMax})`,
     );
-  const changes = parseWith(operations, body).map(({ KV }): Change => ({
+  const given = parseWith(operations, body);
+  for (const [i, { KV }] of given.entries()) refuseNamespace(call.caller, KV.Namespace, `/${i}/KV/Namespace`);
+  const changes = given.map(({ KV }): Change => ({
     verb: KV.Verb,
     name: nameBytes(KV.Key),
     value: KV.Value,

@@ -391,3 +391,15 @@ test("a transaction may have 128 operations, and a longer one gets 413 as in Con
     text: expect.stringContaining("too many operations"),
   });
 });
+
+test("a namespace in a transaction and an empty `cas` are refused, and change nothing", async () => {
+  const { ask } = await serveConsul();
+  await ask("PUT", "/kv/shop/a", "1");
+  const deleteIn = (Namespace: string) =>
+    ask("PUT", "/txn", [{ KV: { Verb: "delete-tree", Key: "shop/", Namespace } }]);
+  expect([(await deleteIn("staging")).status, (await ask("PUT", "/kv/shop/b?cas=", "1")).status]).toEqual([
+    400, 400,
+  ]);
+  expect((await ask("GET", "/kv/shop?keys")).json).toEqual(["shop/a"]);
+  expect((await deleteIn("")).status).toBe(200);
+});
