@@ -47,7 +47,7 @@ test("messages arrive once and in order over the streams", async () => {
     connected: true,
     version: "0.0.1",
     commandVersion: 1,
-    protocol: 5,
+    protocol: 6,
   });
 });
 

@@ -12,7 +12,7 @@ import { build, comeAndGo, startServers } from "../clients.ts";
 
 test("Node's resolver", async (context) => {
   const command = build(context, "dns/node");
-  const servers = await startServers("dns-listen");
+  const servers = await startServers("dns-listen", { flags: { "dns-reads": "default/services" } });
   const http = servers.cluster.members.map(({ clientUrl }) => new URL(clientUrl).host);
   const registry = `${http[1]}/${servers.addresses.join(",")}`;
   await comeAndGo(servers, { command, registry, leaseMs: 3_000 });
@@ -20,7 +20,9 @@ test("Node's resolver", async (context) => {
 
 test("dig", async (context) => {
   needs(context, "dig");
-  const { cluster, addresses } = await startServers("dns-listen");
+  const { cluster, addresses } = await startServers("dns-listen", {
+    flags: { "dns-reads": "default/services" },
+  });
   const body = { host: "127.0.0.1", port: 80 };
   for (let i = 0; i < 50; i += 1)
     await cluster.request(cluster.member("n1"), "PUT", `/v1/services/web/instances/a${i}`, body);
@@ -38,7 +40,9 @@ test("dig", async (context) => {
 
 test("HAProxy holds 60 of 60 servers for a minute", { timeout: 180_000 }, async (context) => {
   needs(context, "haproxy");
-  const { cluster, addresses } = await startServers("dns-listen");
+  const { cluster, addresses } = await startServers("dns-listen", {
+    flags: { "dns-reads": "default/services" },
+  });
   // Without `check`, HAProxy never connects to these ports.
   for (let i = 0; i < 60; i += 1) {
     const body = { host: `127.0.0.${1 + (i % 20)}`, port: 1 + i, ttlMs: 600_000 };

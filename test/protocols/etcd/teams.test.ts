@@ -136,9 +136,9 @@ test("a transaction that only reads needs only the right to read, and no entry i
 
 test("a key that announces an instance needs the right for its service, also below a shared prefix", async () => {
   const { a, b, member } = await twoTeams();
-  const key = bytes("shared/b-web/1");
-  await announce(b, "shared/b-web/1");
-  await expect(announce(a, "shared/b-web/2")).rejects.toMatchObject(denied);
+  const key = bytes("shared/b-web/tcp@h:1");
+  await announce(b, "shared/b-web/tcp@h:1");
+  await expect(announce(a, "shared/b-web/tcp@h:2")).rejects.toMatchObject(denied);
   await expect(a.ask("put", { key })).rejects.toMatchObject(denied);
   await expect(a.ask("deleteRange", { key })).rejects.toMatchObject(denied);
   expect(member.registry.instances("default", "b-web")).toHaveLength(1);

@@ -71,13 +71,13 @@ test("writes that depend on the ACL of the write before are not sent to the log 
 test("a provider whose node was persistent before is registered with the data that it sets", async () => {
   const member = new LocalMember();
   const client = await connected(member);
-  await Promise.all([client.create("/web"), client.create("/web/7")]);
+  await Promise.all([client.create("/web.rpc"), client.create("/web.rpc/7")]);
   await Promise.all([
-    client.delete("/web/7"),
-    client.create("/web/7", "10.0.0.1:80", flags.ephemeral),
-    client.set("/web/7", "10.0.0.1:81"),
+    client.delete("/web.rpc/7"),
+    client.create("/web.rpc/7", "10.0.0.1:80", flags.ephemeral),
+    client.set("/web.rpc/7", "10.0.0.1:81"),
   ]);
-  const instance = member.registry.instance({ namespace: "default", service: "web", id: "7" });
+  const instance = member.registry.instance({ namespace: "default", service: "web.rpc", id: "7" });
   expect(instance?.declared.port).toBe(81);
 });
 

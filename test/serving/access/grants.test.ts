@@ -51,7 +51,7 @@ test("a provider with an exact name replaces its own key, and cannot delete that
   const { leader, etcd, change } = await aTeam({ write: ["services:db", "keys:apps/"] });
   await etcd("lease/grant", { ID: 7, TTL: 60 });
   const put = (service: string) =>
-    etcd("kv/put", { key: btoa(`apps/${service}/1`), value: btoa("h:1"), lease: 7 });
+    etcd("kv/put", { key: btoa(`apps/${service}/7`), value: btoa("h:1"), lease: 7 });
   await put("db");
   await put("db2");
   await change({ write: ["services=db", "keys:apps/"] });

@@ -53,3 +53,9 @@ test("idle HTTP and gRPC connections are closed, so that the next heartbeat goes
   await Promise.all([once(http, "close"), once(grpc, "goaway")]);
   expect((await fetch(`http://127.0.0.1:${ports[0]}/health`)).status).toBe(503);
 });
+
+test("a removed member does not tell a stale reader that there is no leader, which is final for etcd's watches", async () => {
+  const { follower } = await aWorld(["eureka"]);
+  follower.member.givenDownReason = { kind: "removed", isOtherBetter: true };
+  expect((await follower.ask("GET", "/eureka/apps")).json).toMatchObject({ code: "unavailable" });
+});

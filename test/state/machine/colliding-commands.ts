@@ -33,7 +33,9 @@ function weighted<Value>(
 }
 
 function announcement(name: string, value: string, lease?: string): Put {
-  return put(name, value, { lease, instance: describedByKey({ name, value: bytes(value) }) });
+  // With this lease, the key with the id 7 counts as go-zero's.
+  const instance = describedByKey({ name, value: bytes(value), lease: "etcd/7" });
+  return put(name, value, { lease, instance });
 }
 
 /** Providers of gRPC, rpcx and go-zero. */
