@@ -109,7 +109,7 @@ export function refuseSecondValues(command: Command): void {
     command.on(`option:${option.name()}`, (text: unknown) => {
       const isCollected = typeof command.getOptionValue(option.attributeName()) === "object";
       if (!isCollected && (first ??= text) !== text)
-        command.error(`error: ${option.long} takes one value. Run the command once for each`);
+        command.error(`error: ${option.long} takes one value, and was given twice`);
     });
   }
   command.commands.forEach(refuseSecondValues);

@@ -195,7 +195,7 @@ test(
       const { status, stdout, stderr } = await rollcall(command.split(" "), {
         ROLLCALL_SERVER: servers.map(urlOf).join(","),
         ROLLCALL_TOKEN: admin,
-        ROLLCALL_CA_FILE: authority,
+        ROLLCALL_CA_FILE: scheme === "https" ? authority : "",
       });
       // `doctor` also fails for the checks of providers that were stopped on purpose.
       if (status !== 0 && command !== "doctor") throw new Error(`rollcall ${command}: ${stdout}${stderr}`);

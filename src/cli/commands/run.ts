@@ -31,6 +31,7 @@ export function define(command: Command): void {
         .argParser(duration)
         .default(waitMsDefault, "5s"),
     )
+    .showHelpAfterError(`What follows -- belongs to the program. The options of run: ${rollcall} help run`)
     .addHelpText("after", help)
     .action(async ([program = "", ...args]: readonly string[], options: Options) => {
       if (program === "") command.error("error: the name of the program is empty");

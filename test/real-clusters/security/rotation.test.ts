@@ -37,8 +37,9 @@ test(
         ROLLCALL_SERVER: servers.join(),
         ROLLCALL_CA_FILE: file("clients-ca.crt"),
         ROLLCALL_TOKEN: cluster.token!,
+        ROLLCALL_TIMEOUT: "30s",
       };
-      const { status, stdout, stderr } = await rollcall([...args, "--timeout", "30s"], environment);
+      const { status, stdout, stderr } = await rollcall(args, environment);
       if (status !== 0 && args[0] !== "doctor") throw new Error(stderr);
       return stdout.trim();
     };
