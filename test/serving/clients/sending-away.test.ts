@@ -26,8 +26,10 @@ test("a member that is behind closes connections only if another one is better o
   const { member, afterReadAndWrite } = await aFollower();
   member.givenDownReason = { kind: "behind", isOtherBetter: false };
   expect(await afterReadAndWrite()).toEqual(["keep-alive", "keep-alive"]);
-  member.givenDownReason = { kind: "behind", isOtherBetter: true };
-  expect(await afterReadAndWrite()).toEqual(["close", "close"]);
+  // Another member, because this one would close the idle connection just when the next request uses it.
+  const worse = await aFollower();
+  worse.member.givenDownReason = { kind: "behind", isOtherBetter: true };
+  expect(await worse.afterReadAndWrite()).toEqual(["close", "close"]);
 });
 
 test("a read that cannot state its age fails at a member that is behind, but not at one that only cannot forward", async () => {
@@ -57,5 +59,5 @@ test("idle HTTP and gRPC connections are closed, so that the next heartbeat goes
 test("a removed member does not tell a stale reader that there is no leader, which is final for etcd's watches", async () => {
   const { follower } = await aWorld(["eureka"]);
   follower.member.givenDownReason = { kind: "removed", isOtherBetter: true };
-  expect((await follower.ask("GET", "/eureka/apps")).json).toMatchObject({ code: "unavailable" });
+  expect(await (await follower.ask("GET", "/eureka/apps")).json()).toMatchObject({ code: "unavailable" });
 });
