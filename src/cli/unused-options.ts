@@ -99,11 +99,11 @@ export function refuseUnusedGlobals(command: Command): void {
 }
 
 /**
- * A second value of an option would replace the first. The global options and those of `serve` are left out: there, a
- * later flag overrides that of an alias or a unit file.
+ * A second value of an option would replace the first. The global options and those of servers are left out: there, a
+ * later flag overrides that of an alias, a unit file or `scripts/start`.
  */
 export function refuseSecondValues(command: Command): void {
-  if (command.name() === "serve") return;
+  if (["serve", "dev", "agent"].includes(command.name())) return;
   for (const option of command.options) {
     let first: unknown;
     command.on(`option:${option.name()}`, (text: unknown) => {

@@ -67,6 +67,11 @@ test("a namespace in the environment stops a change of keys or holds, but no rea
   expect(await run("keys get consul shop/limit")).toMatchObject({ status: 0, printed: "20" });
 });
 
+test("a later flag of a server overrides that of its start script", async () => {
+  const { noted } = await rollcall(..."dev --data first --data second --members 0".split(" "));
+  expect(noted).toContain("a number from 1 to 9");
+});
+
 test("a second override keeps the status of the first", async () => {
   const { run, get } = await aMember();
   await run("register web a1 --host h --port 1 --ttl 1h");

@@ -8,7 +8,7 @@ import { asJson, print } from "../output/output.ts";
 /** The flags have the names that `consul agent` gives them. */
 export function define(command: Command): void {
   const paths: string[] = [];
-  const addPath = (path: string): readonly string[] => (paths.push(path), paths);
+  const addPath = (path: string): string => (paths.push(path), path);
   const flags = (): AgentFlags => {
     const hasServers = command.getOptionValueSourceWithGlobals("server") !== "default";
     return { ...command.optsWithGlobals<AgentFlags>(), paths, server: hasServers ? serversOf(command) : [] };
