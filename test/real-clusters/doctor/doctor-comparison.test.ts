@@ -105,7 +105,7 @@ test("a token that only some members know leads to the token file, also if the f
   await expect.poll(() => codes(members, token)).toEqual(nothing);
 });
 
-test("a member tells nothing that depends on a secret or on the order of its file, and a team sees no hash", async () => {
+test("only the hash of the secrets depends on them, none depends on the order of the file, and a team sees no hash", async () => {
   const { cluster, original, shop, copyTo } = await withTokenFiles();
   const n1 = cluster.member("n1");
   const setup = async (token = cluster.token) => {
@@ -124,9 +124,12 @@ test("a member tells nothing that depends on a secret or on the order of its fil
     await copyTo([n1]);
     return setup();
   };
-  expect(await setupWith({ tokens: [{ ...team, sha256: hash("sha256", "another") }, admin] })).toEqual(
-    before,
-  );
+  expect(await setupWith({ tokens: [team, admin] })).toEqual(before);
+  const rotated = await setupWith({ tokens: [{ ...team, sha256: hash("sha256", "another") }, admin] });
+  expect(rotated!.tokenFile!.hash).toBe(before!.tokenFile!.hash);
+  expect(rotated!.tokenFile!.secretsHash).not.toBe(before!.tokenFile!.secretsHash);
+  await setupWith({ tokens: [admin, { ...team, grants: { read: ["cluster"] } }] });
+  expect(Object.keys((await setup(shop))!.tokenFile!)).toEqual(["tokens", "hash"]);
   expect(await setupWith({ tokens: [admin, { ...team, grants: { read: ["keys"] } }] })).not.toEqual(before);
   const rules = [{ when: [{ claim: "sub", equals: "ann" }], token: "team" }];
   const issuers = [{ name: "corp", issuer: "http://127.0.0.1:1", audience: "rollcall", rules }];
