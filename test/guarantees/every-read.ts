@@ -224,7 +224,7 @@ function httpRead(route: Route, { session, nid }: Made): Read {
     ...namesAboutMember,
     ...parameters,
     namespace: "default",
-    namespaceId: "default",
+    namespaceId: "public",
   };
   const filled = path.replaceAll(/\{(\w+)\*?\}/g, (_, name: string) => {
     if (!(name in values)) throw new Error(`there is no sample for {${name}} in ${path}`);

@@ -101,6 +101,15 @@ export const showNoSample: readonly string[] = [
 const waitsWhileEmpty = { "it waits until the service has instances": ["discovery /discovery/polls"] };
 
 const needMajority = {
+  "keys and configurations are read linearizably, unless the request says `consistency=local`": [
+    "native /v1/configurations",
+    "native /v1/configurations/export",
+    "native /v1/configurations/{group}/{dataId}",
+    "native /v1/configurations/{group}/{dataId}/listeners",
+    "native /v1/keys/{store}",
+    "native /v1/keys/{store}/export",
+    "native /v1/keys/{store}/value",
+  ],
   "every read needs a session, which only a majority can grant": ofZooKeeper(
     "exists getData getChildren getChildren2 getAcl getAllChildrenNumber",
   ),
