@@ -16,8 +16,8 @@ interface Bug extends Mutant {
 
 const staleReadsRefused = {
   file: "serving/listeners/http/endpoint.ts",
-  find: "const { consistency, waitMs, maxStaleMs = null } = level;",
-  replace: "const { consistency, waitMs, maxStaleMs = 10_000 } = level;",
+  find: 'const { consistency = "local", waitMs, maxStaleMs = null } = level;',
+  replace: 'const { consistency = "local", waitMs, maxStaleMs = 10_000 } = level;',
 };
 
 export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
