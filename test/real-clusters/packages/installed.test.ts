@@ -447,7 +447,7 @@ test("on a system without libatomic, the archive names the package to install", 
   const copy = (filter: string) =>
     run("bash", [
       "-ec",
-      `cp --parents -L $(printf '%s\\n' ${programs} ${libraries} | grep ${filter}) ${system}`,
+      `cp --parents -L $(printf '%s\\n' ${programs} ${libraries} /etc/ld.so.cache | grep ${filter}) ${system}`,
     ]);
   const askVersion = () => run("chroot", [system, "/opt/rollcall/rollcall", "--version"]);
   await copy("-v libatomic");
