@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import type { MemberResponse } from "../../src/agent/forward/contract.ts";
-import { RollcallError } from "../../src/base/lib/errors.ts";
 import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
 import { CatchUp } from "../../src/serving/access/catch-up.ts";
 import { keyRoots } from "../../src/state/keyspace/model.ts";
@@ -159,67 +158,27 @@ test("a dead machine takes down all its services and its default sessions after 
   expect(member.registry.instanceCount).toBe(0);
 });
 
-test.each([
-  { when: "before", staleMsAtStart: 7_000, staleMsAtEnd: 0 },
-  { when: "during", staleMsAtStart: 0, staleMsAtEnd: 3_500 },
-])(
-  "a member that was frozen $when a round of heartbeats catches up first, and revives no dead machine",
-  async ({ staleMsAtStart, staleMsAtEnd }) => {
-    const { start, member, statuses } = await site();
-    const agent = await start();
-    // The round starts at the moment when the heartbeat arrives.
-    let arrivedAtMs: number | undefined;
-    vi.spyOn(member, "staleMs").mockImplementation(() => {
-      arrivedAtMs ??= performance.now();
-      return performance.now() === arrivedAtMs ? staleMsAtStart : staleMsAtEnd;
-    });
-    vi.spyOn(member, "read").mockImplementation(async ({ consistency }) => {
-      // Only a round that waits for the read sees the death.
-      await Promise.resolve();
-      if (consistency === "linearizable") member.advance(7_000);
-    });
-    expect(await agent.lastHeartbeat()).toBe(409);
-    expect(statuses()).toEqual(["pay-web down", "shop-web down"]);
-  },
-);
-
-test("a member that learns of a machine's death while it waits in vain for the leader does not revive it", async () => {
+test("a heartbeat that has waited in a frozen member revives no dead machine", async () => {
   const { start, member, statuses } = await site();
   const agent = await start();
-  member.stale = 7_000;
-  const read = vi.spyOn(member, "read").mockImplementationOnce(async () => {
-    await Promise.resolve();
+  const submit = member.submit.bind(member);
+  vi.spyOn(member, "submit").mockImplementation((command, options) => {
     member.advance(7_000);
-    throw new RollcallError("no_leader", "no leader confirmed it in time");
+    return submit(command, options);
   });
   expect(await agent.lastHeartbeat()).toBe(409);
   expect(statuses()).toEqual(["pay-web down", "shop-web down"]);
-  expect(read.mock.calls[0]).toMatchObject([{ consistency: "linearizable", waitMs: 1_000 }]);
 });
 
-test("a member that is only slow sends heartbeats on without catching up", async () => {
-  const { start, member } = await site();
+test("a member that is behind counts a living machine's heartbeat", async () => {
+  const { start, member, statuses } = await site();
   const agent = await start();
-  member.stale = 2_500;
-  const read = vi.spyOn(member, "read");
+  member.stale = 4_000;
+  member.advance(4_000);
   expect(await agent.lastHeartbeat()).toBe(200);
-  expect(read).not.toHaveBeenCalledWith(expect.objectContaining({ consistency: "linearizable" }));
+  member.advance(5_900);
+  expect(statuses()).toEqual(bothUp);
 });
-
-test.each(["catches up", "cannot catch up"])(
-  "a member that is behind and %s counts a living machine's heartbeat",
-  async (what) => {
-    const { start, member, statuses } = await site();
-    const agent = await start();
-    member.stale = 4_000;
-    if (what === "cannot catch up")
-      vi.spyOn(member, "read").mockRejectedValue(new RollcallError("overloaded", "too many reads wait"));
-    member.advance(4_000);
-    expect(await agent.lastHeartbeat()).toBe(200);
-    member.advance(5_900);
-    expect(statuses()).toEqual(bothUp);
-  },
-);
 
 test.each(["stop", "kill"] as const)(
   "a quick restart after a %s changes no service and ends no session",

@@ -105,9 +105,10 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "History of all services": `${size(registry.historyBytes)}; the longest history loses its oldest event first`,
     "Services without instances": `${time(registry.emptyServiceKeptMs)}, for up to ${count(registry.emptyServicesKept)} services`,
     "Audit trail": `${count(administration.auditEntries)} entries of each kind for each token, and ${count(administration.auditEntriesOfAll)} for all tokens together`,
-    "Overrides of instances that are gone": `${count(registry.overridesRetained)}, or ${size(registry.overridesRetainedBytes)}`,
+    "Overrides and drains of instances that are gone": `${time(registry.emptyServiceKeptMs)}, for up to ${count(registry.overridesRetained)} instances or ${size(registry.overridesRetainedBytes)}`,
     "Consul services that were [removed for silence](consul.md#services-that-return)": `${time(registry.removedServiceKeptMs)}, for up to ${count(registry.removedServices)} services or ${size(registry.removedServicesBytes)}`,
-    "Drain of an instance that has expired": time(registry.drainKeptMs),
+    "A drain with `--until restart`, after its instance has expired": time(registry.drainKeptMs),
+    "Lock delays of deleted Consul keys": `${time(keys.lockDelayMsMax)}, for up to ${size(keys.deletedLocksBytes)} of names`,
     "Results for an `Idempotency-Key`": `${time(registry.idempotencyMs)}, for up to ${count(registry.idempotencyKeys)} keys or ${size(registry.idempotencyBytes)}`,
   },
 };
@@ -140,7 +141,7 @@ const replicated = [
   ],
   ["Changes for watches", retention, "state/machine/events.ts"],
   [
-    "History, empty services, overrides of instances that are gone, removed Consul services, results of repeated writes",
+    "History, empty services, overrides and drains of instances that are gone, removed Consul services, lock delays of deleted keys, results of repeated writes",
     retention,
     "state/registry/limits.ts",
   ],

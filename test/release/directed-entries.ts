@@ -140,6 +140,40 @@ export function directedEntries(commandVersion: number): readonly RandomEntry[] 
             { kind: "releaseHeld", namespace: "default", service: "released", ids: times(9, (i) => `r${i}`) },
           ]),
         ],
+    lastingDecisions: !isInForce("lastingDecisions", { commandVersion })
+      ? []
+      : [
+          entry([register("first", {}, "decided"), register("leader", { port: 0 }, "job:leader")]),
+          entry([
+            {
+              kind: "patch",
+              ...aKey("first", "decided"),
+              changes: { drainedUntil: "undrain" },
+              incarnation: null,
+              ifRevision: null,
+            },
+          ]),
+          entry([
+            register("second", {}, "decided"),
+            ...times(2, (): Command => ({
+              kind: "deregister",
+              ...aKey("leader", "job:leader"),
+              incarnation: null,
+            })),
+          ]),
+          ...times(3, () => entry([{ kind: "expire" }], { passMs: 400_000 })),
+          entry([register("third", {}, "decided"), register("first", {}, "decided")]),
+        ],
+    deletedLocks: !isInForce("deletedLocks", { commandVersion })
+      ? []
+      : [
+          entry([
+            grant("consul/holder", 60_000),
+            transaction([put("consul/lock", "flags...turn\0\0:0", { lease: "consul/holder" })]),
+          ]),
+          entry([{ kind: "revokeLease", id: "consul/holder" }]),
+          entry([{ kind: "expire" }], { passMs: keyspaceLimits.lockDelayMsMax }),
+        ],
     severalKeys: [
       entry([grant("etcd/long", 60_000), grant("etcd/short", 1_000)]),
       ...["withdrawn", "expired", "removed"].map((id) =>

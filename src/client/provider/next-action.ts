@@ -23,8 +23,6 @@ export interface Listed {
   /** The two fields that change without a call of `update`, as acknowledged. Undefined while that is unknown. */
   status: string | undefined;
   host: string | undefined;
-  /** The revision at which an operator's drain was seen that the program wants to end. See `Patch.operatorDrain`. */
-  drainedAt?: number | undefined;
 }
 
 export interface Situation {
@@ -62,16 +60,6 @@ export interface Patch {
   readonly change: DeclarationChange;
   /** The calls of `update` that it carries. None if the health check or the machine's address has changed. */
   readonly proposals: readonly Proposal[];
-  /**
-   * The cluster keeps an operator's drain when a patch names an incarnation, as ours normally do. But the program's own
-   * `update({ status })` must end that drain, which takes two patches:
-   *
-   * 1. `detect`: a normal patch. If its response shows a drain, the revision becomes `Listed.drainedAt`.
-   * 2. `end`: the same patch again, with that revision as its precondition instead of the incarnation.
-   *
-   * All other patches `keep` the drain.
-   */
-  readonly operatorDrain: "keep" | "detect" | "end";
 }
 
 export function nextAction(situation: Situation): Action {
@@ -115,7 +103,7 @@ function nextPatch(listed: Listed, wanted: Wanted): Patch | undefined {
   const proposals = wanted.next();
   if (proposals.length > 0) return patchOfProposals(listed, wanted, proposals);
   const { status = "up", host } = wanted.declaration();
-  const patch = { kind: "patch", listed, proposals: [], operatorDrain: "keep" } as const;
+  const patch = { kind: "patch", listed, proposals: [] } as const;
   if (status !== listed.status) return { ...patch, change: { status } };
   if (host !== listed.host) return { ...patch, change: { host } };
   return undefined;
@@ -123,11 +111,9 @@ function nextPatch(listed: Listed, wanted: Wanted): Patch | undefined {
 
 function patchOfProposals(listed: Listed, wanted: Wanted, proposals: readonly Proposal[]): Patch {
   const change = changeOf(proposals);
-  const patch = { kind: "patch", listed, proposals, change, operatorDrain: "keep" } as const;
+  const patch = { kind: "patch", listed, proposals, change } as const;
   if (change.status === undefined) return patch;
   // The health check or a stop can overrule the status that the program has asked for.
   const { status = "up" } = wanted.declaration(proposals);
-  if (status === "draining") return { ...patch, change: { ...change, status } };
-  const operatorDrain = listed.drainedAt === undefined ? "detect" : "end";
-  return { ...patch, change: { ...change, status }, operatorDrain };
+  return { ...patch, change: { ...change, status } };
 }

@@ -274,18 +274,13 @@ export class Reconciler {
 
   #patch(patch: Patch): Promise<void> {
     const { listed, change } = patch;
-    const precondition =
-      patch.operatorDrain === "end"
-        ? { headers: { "if-match": `"${listed.drainedAt}"` } }
-        : { query: queryString({ incarnation: listed.incarnation }) };
-    listed.drainedAt = undefined;
     // Until the response arrives, the cluster may have the old value or the new one.
     const { status, host } = change;
     if (status !== undefined) listed.status = undefined;
     if (host !== undefined) listed.host = undefined;
     return this.#write({
       kind: "patch",
-      call: { method: "PATCH", ...precondition, body: change },
+      call: { method: "PATCH", query: queryString({ incarnation: listed.incarnation }), body: change },
       onSuccess: (response, sentAt) => this.#patchSucceeded(patch, response, sentAt),
       onError: (error) => this.#patchFailed(patch, error),
     });
@@ -301,17 +296,11 @@ export class Reconciler {
     listed.host = change.host ?? listed.host;
     this.#last = instance;
     this.#owner.changed(instance, sentAt);
-    // An override hides a drain.
-    const mayBeDrained = instance.status === "draining" || "override" in instance;
-    // The proposals then stay open, so the loop sends them again, and that patch ends the drain.
-    if (patch.operatorDrain === "detect" && mayBeDrained) listed.drainedAt = instance.revision;
-    else this.#wanted.accept(proposals);
+    this.#wanted.accept(proposals);
   }
 
   #patchFailed({ listed, proposals }: Patch, error: RegistryError): void {
     if (this.#noteIfUnlisted(error, listed)) return;
-    // The instance has changed since the drain was detected, so the loop detects it again.
-    if (error.code === "precondition_failed") return;
     if (proposals.length === 0 || !refusesChange(error)) throw error;
     if (proposals.length > 1) return sendSeparately(proposals);
     const hasToldCaller = this.#wanted.drop(proposals[0]!, error);

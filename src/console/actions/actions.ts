@@ -75,7 +75,7 @@ function drain(instance: InstanceJson): Action {
   return {
     title: "Drain",
     meaning:
-      "Clients send it no new requests, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop the process.",
+      "Clients send it no new requests, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop the process. It stays drained after a restart, until you undrain it.",
     fields: ["reason"],
     right: "write",
     calls: ({ reason }) => [drainCall(instance, reason)],
@@ -86,7 +86,7 @@ function drain(instance: InstanceJson): Action {
 function undrain(instance: InstanceJson): Action {
   return {
     title: "Undrain",
-    meaning: "Its status becomes up, and clients find it again.",
+    meaning: "Clients find it again, unless it is out of use for another reason.",
     fields: [],
     right: "write",
     calls: () => [undrainCall(instance)],
@@ -272,7 +272,7 @@ function drainActions(
   const isOpen = (one: InstanceJson): boolean => isDrainable(one) && !isDraining(one);
   const drainAll: Action = {
     title: "Drain",
-    meaning: `Clients send no new requests to ${counted(toDrain.length, "instance")}, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop these instances.`,
+    meaning: `Clients send no new requests to ${counted(toDrain.length, "instance")}, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop these instances. They stay drained after a restart, until you undrain them.`,
     fields: ["reason"],
     right: "write",
     calls: ({ reason }) => toDrain.filter(isFree).map((one) => drainCall(one, reason)),
@@ -320,7 +320,9 @@ function drainCall(instance: InstanceJson, reason: string): ApiRequest {
 }
 
 function undrainCall(instance: InstanceJson): ApiRequest {
-  return { method: "PATCH", path: instancePath(instance), body: { status: "up" } };
+  return instance.status === "draining"
+    ? { method: "DELETE", path: `${instancePath(instance)}/drain` }
+    : { method: "PATCH", path: instancePath(instance), body: { status: "up" } };
 }
 
 function reasonOf(reason: string): readonly string[] {

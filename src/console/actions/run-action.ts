@@ -120,8 +120,11 @@ async function sendCall(call: ApiRequest): Promise<Reply | ApiError> {
   try {
     return { ...(await ask<ApiResponse>(path, { method, body })), call };
   } catch (error) {
-    if (error instanceof ApiError) return error;
-    throw error;
+    if (!(error instanceof ApiError)) throw error;
+    // The dialog has said when a drain ends. Saying it in every request would fail until all members are upgraded.
+    const mustSayEnd =
+      call.drains !== undefined && error.code === "conflict" && body?.["until"] === undefined;
+    return mustSayEnd ? sendCall({ ...call, body: { ...body, until: "undrain" } }) : error;
   }
 }
 

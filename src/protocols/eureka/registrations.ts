@@ -5,6 +5,8 @@ import { isCopy } from "../../base/lib/link-marks.ts";
 import type { HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { bodySizes, readText } from "../../serving/listeners/http/body.ts";
+import { isInForce } from "../../state/common/versions.ts";
+import type { Patch } from "../../state/registry/commands.ts";
 import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { policies } from "../../serving/policy.ts";
@@ -108,18 +110,21 @@ export async function setMetadata(call: HttpCall): Promise<HttpResponse> {
     ...Object.fromEntries(names.map((name) => [name, lifted[name] ?? null])),
     metadata: [...metadata, ...names.filter((name) => name in lifted).map((name) => [name, null] as const)],
   };
-  await call.caller.write({ kind: "patch", ...keyOf(call), changes, incarnation: null, ifRevision: null });
+  await call.caller.write(patchOf(keyOf(call), changes));
   return done;
 }
 
 /** An operator overrides the status. A provider reports its own, as Micronaut does. */
 export async function setStatus(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
-  if (!isOperator(call, key)) return reportOwnStatus(call, key);
-  // A provider may have `operate` too, and the override `UP` would win over its drain.
-  const { view, ownNames } = call.caller;
-  const present = view.instance(key);
-  if (present?.drain && statusIn(call) === "up" && view.ownerOf(key) === (ownNames[0] ?? null))
+  if (!mayOverride(call, key)) return reportOwnStatus(call, key);
+  const present = call.caller.view.instance(key);
+  // The override `UP` would win over the drain.
+  if (
+    present?.drain &&
+    statusIn(call) === "up" &&
+    (isProvider(call, key) || present.drain.reason === overrideReason)
+  )
     return hasEurekaOverride(present) ? removeStatusOverride(call) : reportOwnStatus(call, key);
   await overrideStatusOf(await asOperator(call), key, statusIn(call) ?? "down", overrideReason);
   return done;
@@ -129,14 +134,32 @@ export async function setStatus(call: HttpCall): Promise<HttpResponse> {
 export async function removeStatusOverride(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
   const present = call.caller.view.instance(key);
-  if (!isOperator(call, key) && !hasOverriddenStatus(present) && call.query.has("value"))
-    return reportOwnStatus(call, key);
+  if (!isOperator(call, key) && !hasOverriddenStatus(present))
+    return call.query.has("value") ? reportOwnStatus(call, key) : endOwnDrain(await asProvider(call), key);
   const operator = await asOperator(call);
+  if (!mayOverride(call, key))
+    throw new RollcallError(
+      "conflict",
+      "An operator has overridden this instance in Rollcall. To end that, run `rollcall override --clear`.",
+    );
   const status = call.query.has("value") ? statusIn(call) : null;
   if (status !== null && hasOverriddenStatus(present) && status !== present?.declared.status)
     await declareStatus(operator, key, status);
   await overrideStatusOf(operator, key, null, overrideReason);
-  return done;
+  return endOwnDrain(operator, key);
+}
+
+/** A provider may have `operate` too, or the cluster no tokens. It never replaces a status that was set in Rollcall. */
+function mayOverride(call: HttpCall, key: InstanceKey): boolean {
+  if (!isOperator(call, key)) return false;
+  const present = call.caller.view.instance(key);
+  return (
+    present === null || !hasOverriddenStatus(present) || hasEurekaOverride(present) || !isProvider(call, key)
+  );
+}
+
+function isProvider({ caller: { view, ownNames } }: HttpCall, key: InstanceKey): boolean {
+  return view.ownerOf(key) === (ownNames[0] ?? null);
 }
 
 function isOperator({ caller }: HttpCall, key: InstanceKey): boolean {
@@ -147,12 +170,39 @@ async function asOperator(call: HttpCall): Promise<HttpCall> {
   return { ...call, caller: await call.caller.admit(policies.operateService) };
 }
 
+async function asProvider(call: HttpCall): Promise<HttpCall> {
+  return { ...call, caller: await call.caller.admit(policies.writeInstance) };
+}
+
+/** In Eureka, `OUT_OF_SERVICE` outlasts the next registration. So it is a drain, which any other status ends. */
 async function reportOwnStatus(call: HttpCall, key: InstanceKey): Promise<HttpResponse> {
-  const provider = { ...call, caller: await call.caller.admit(policies.writeInstance) };
-  const instance = await declareStatus(provider, key, statusIn(call));
+  const provider = await asProvider(call);
+  const status = statusIn(call);
+  if (status === "draining" && isInForce("lastingDrains", call.caller.view)) {
+    await provider.caller.write({ ...patchOf(key, { drained: true }), reason: overrideReason });
+    return done;
+  }
+  const instance = await declareStatus(provider, key, status);
   if (hasEurekaOverride(instance) && isKeptUp(instance))
     await overrideStatusOf(provider, key, null, overrideReason);
+  return endOwnDrain(provider, key, instance);
+}
+
+/** Ends only a drain that was set through Eureka's API. */
+async function endOwnDrain(
+  { caller }: HttpCall,
+  key: InstanceKey,
+  instance = caller.view.instance(key),
+): Promise<HttpResponse> {
+  const drain = instance?.drain;
+  const isOwn = drain?.reason === overrideReason && drain.until === undefined;
+  // For an instance that is not registered, the write gives the error.
+  if (isOwn || instance === null) await caller.write(patchOf(key, isOwn ? { drained: false } : {}));
   return done;
+}
+
+function patchOf(key: InstanceKey, changes: Patch["changes"]): Patch {
+  return { kind: "patch", ...key, changes, incarnation: null, ifRevision: null };
 }
 
 /** Changes what the instance has registered, so drains and overrides stay. Null is `UNKNOWN`. */
@@ -163,8 +213,7 @@ async function declareStatus(
 ): Promise<Instance> {
   const isUnknown = [`${prefixes.field}isStatusUnknown`, status === null ? "true" : null] as const;
   const changes = { status: status ?? "down", metadata: [isUnknown] };
-  return (await caller.write({ kind: "patch", ...key, changes, incarnation: null, ifRevision: null }))
-    .instance;
+  return (await caller.write(patchOf(key, changes))).instance;
 }
 
 /** Null for `UNKNOWN`. */

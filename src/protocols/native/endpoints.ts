@@ -21,7 +21,7 @@ import { live, ready, readyAtRoot } from "./routes/health.ts";
 import { metrics } from "./routes/metrics.ts";
 import { listHistory, listRecentEvents } from "./routes/history.ts";
 import { endHolds, getHolds, releaseHeld, turnHoldsOff, turnHoldsOn } from "./routes/holds.ts";
-import { deregister, drain, drainProgress, get, patch, register } from "./routes/instances.ts";
+import { deregister, drain, drainProgress, get, patch, register, undrain } from "./routes/instances.ts";
 import { attachPresence } from "./routes/presence.ts";
 import { getLeases } from "./routes/leases.ts";
 import { endLogins, listLogins } from "./routes/logins.ts";
@@ -44,6 +44,7 @@ export const endpoints: readonly Endpoint[] = [
   get,
   drain,
   drainProgress,
+  undrain,
   renewMany,
   applyBatch,
   attachPresence,

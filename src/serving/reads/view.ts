@@ -11,7 +11,7 @@
 import { hasNamespaces } from "../../base/lib/access-token.ts";
 import type { AdministrationView } from "../../state/administration/view.ts";
 import type { Quota } from "../../state/common/quotas.ts";
-import type { Key, KeyRange } from "../../state/keyspace/model.ts";
+import type { Key, KeyRange, LockDelay } from "../../state/keyspace/model.ts";
 import type { KeyQuery, KeysFound, LeaseState } from "../../state/keyspace/view.ts";
 import type { RegistryEvent } from "../../state/machine/commands.ts";
 import type { EventsSince, MachineView } from "../../state/machine/view.ts";
@@ -357,6 +357,10 @@ export class View implements MachineView {
 
   keyNamesOf(instance: Instance): readonly string[] {
     return this.#all.keyNamesOf(instance);
+  }
+
+  deletedLock(name: string): LockDelay | null {
+    return this.#all.deletedLock(name);
   }
 
   lease(id: string): LeaseState | null {

@@ -184,7 +184,8 @@ export function actionOnInstance(command: Patch | Deregister): Action | null {
   const subject = joinNames(command.namespace, command.service, command.id);
   if (command.kind === "deregister")
     return command.isDisconnect ? null : action("instance.deregister", subject);
-  const { drained, status } = command.changes;
+  const { drainedUntil, status } = command.changes;
+  const drained = drainedUntil === undefined ? command.changes.drained : drainedUntil !== null;
   const reason = command.reason ?? null;
   if (drained ?? status === "draining") return action("instance.drain", subject, reason);
   return action(

@@ -1,8 +1,9 @@
 /** The tokens that are stored in the cluster, and the grants of requests without a token, each with its record. */
 
-import type { FieldReader } from "../../base/lib/message-pack.ts";
+import { decode, type FieldReader } from "../../base/lib/message-pack.ts";
+import { fieldsOf, type StateRecord } from "../common/record-format.ts";
 import { type ChangedRecords, Recorded } from "../common/records.ts";
-import { grantFields, readGrants, anonymousFields } from "./codec.ts";
+import { grantFields, readAnonymous, readGrants, anonymousFields } from "./codec.ts";
 import type { Secret, Token, TokensView, AnonymousGrants } from "./view.ts";
 
 export class TokenRecord extends Recorded {
@@ -54,6 +55,24 @@ export class AnonymousRecord extends Recorded {
   override recordValue(): readonly unknown[] {
     return anonymousFields(this.stored);
   }
+}
+
+/** All that lets a request in without a token file. */
+export interface Access {
+  readonly tokens: readonly Token[];
+  readonly anonymous: AnonymousGrants | null;
+}
+
+/** Without loading the rest of the state. */
+export function accessIn(records: readonly StateRecord[]): Access {
+  const read = <Value>(prefix: string, reader: (fields: FieldReader) => Value): Value[] =>
+    records
+      .filter(([key]) => key.startsWith(prefix))
+      .map(([key, bytes]) => decode(fieldsOf(bytes), key, reader));
+  return {
+    tokens: read("token/", (fields) => TokenRecord.read(fields).token),
+    anonymous: read("tokenless", readAnonymous)[0] ?? null,
+  };
 }
 
 export class StoredTokens implements TokensView {
@@ -113,6 +132,14 @@ export class StoredTokens implements TokensView {
     for (const digest of digestsOf(record.token)) this.#byDigest.delete(digest);
     this.#changed.remove(record);
     this.edition = {};
+  }
+
+  /** For a restore: each token becomes what it is in `later`, or is removed. None is added. */
+  follow(later: Access): void {
+    const names = new Set(this.#byName.keys());
+    for (const name of names) this.remove(name);
+    for (const token of later.tokens) if (names.has(token.name)) this.put(token);
+    if (this.#anonymous !== null) this.setAnonymous(later.anonymous);
   }
 
   load(record: TokenRecord): void {

@@ -13,12 +13,13 @@
  * | `key-lease/<id>`, `key/<name>` | a lease of keys without its end, and a key |
  * | `owned-key/<name>` | a key, and the token that wrote it |
  * | `lease-block/<n>` | the leases of slots 256n to 256n+255 |
+ * | `lock-delay/<sequence>` | the lock delay of a Consul key that was deleted |
  * | `holds` | the holds of expiry, and whether they are turned on |
  * | `event/<revision>` | any other change of a service, for watches and its history. Before version 8, also an event of keys |
  * | `window/<revision>` | the events of keys from this revision on, up to the next such record |
  * | `history/<namespace>/<service>/<revision>` | a line of history from before version 5 of the commands |
  * | `idempotency/<sequence>` | the result of a write that may be repeated |
- * | `override/<revision>` | the operator's override of an instance that is gone |
+ * | `override/<revision>` | the override and the drain of an instance that is gone |
  * | `removed/<revision>` | a Consul service that was removed for silence, and may return |
  * | `follow-up/...` | a node or a service whose instances have not all inherited its last change yet |
  * | `token/<name>`, `quota/<scope>/<name>` | a stored token without its secret, and a quota |

@@ -7,7 +7,7 @@
  */
 
 /** The newest version that this release knows. Raise it with the first new rule after a release. */
-export const commandVersion = 10;
+export const commandVersion = 11;
 
 /** Each rule, and the version that brought it. */
 export const ruleVersions = {
@@ -159,6 +159,17 @@ export const ruleVersions = {
   credentialReports: 10,
   /** Lists show a traffic split as scaled weights, which an older member would store if a program wrote them back. */
   splitsInWeights: 10,
+
+  /** As `barrier`, for releases 1.2.0 to 1.4.0. */
+  fifthBarrier: 11,
+  /** An operator's drain says when it ends, and drains and overrides pass to the next instance at the address. */
+  lastingDecisions: 11,
+  /** The leader of an election who is deregistered by somebody else keeps its id taken until its lease ends. */
+  leadersLetGo: 11,
+  /** The lock delay of a Consul key outlasts the key's deletion. */
+  deletedLocks: 11,
+  /** The heartbeats of agents count only for nodes that are alive. */
+  heartbeatsOfLiving: 11,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

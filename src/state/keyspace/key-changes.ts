@@ -146,7 +146,7 @@ export class KeyChanges {
   }
 
   /** Raises the revision and makes the event, if anything has changed. The instances of the keys follow. */
-  commit(): void {
+  commit({ isEndOfLease = false } = {}): void {
     const { state, events } = this.#context;
     for (const id of this.#renewed) {
       const lease = this.#keyspace.lease(id);
@@ -156,9 +156,21 @@ export class KeyChanges {
     if (changes.length === 0) return;
     const event = { type: "keys", revision: state.nextRevision(), changes } as const;
     events.push(event);
+    this.#keepLockDelays(changes, isEndOfLease);
     if (!isInForce("severalKeys", state.counters))
       return changeInstancesBefore9(this.#context, changes, this.#described);
     this.#changeInstances(changes);
+  }
+
+  /** A client that deletes a key while it is locked ends the lock without a delay, as in Consul. */
+  #keepLockDelays(changes: readonly Change[], isEndOfLease: boolean): void {
+    const { counters, now } = this.#context.state;
+    if (!isInForce("deletedLocks", counters)) return;
+    for (const { before, after } of changes) {
+      if (before === null || before.createRevision === after?.createRevision) continue;
+      if (isEndOfLease) this.#keyspace.deletedLocks.note(before, counters.revision, now);
+      else if (before.lease === "") this.#keyspace.deletedLocks.note(before, before.modRevision, now);
+    }
   }
 
   /** Removals come last, so that an instance stays when a transaction moves it to another key. */

@@ -9,6 +9,7 @@ import type { Declaration } from "../registry/model.ts";
 import { bytesOfInstance } from "../registry/size.ts";
 import { AnnouncingKeys } from "./announcing-keys.ts";
 import type { KeysEvent } from "./commands.ts";
+import { DeletedLocks } from "./deleted-locks.ts";
 import type { KeyLease } from "./key-lease.ts";
 import { keyRoots, type Key, type KeyChange, type KeyRange, type KeyRoot, type Lease } from "./model.ts";
 import { SortedKeys } from "./sorted-keys.ts";
@@ -30,6 +31,7 @@ export class Keyspace {
   /** The leases by the root of their ids, so that a protocol can list its own without a search. */
   readonly #leasesByRoot = new Map<string, Set<KeyLease>>();
   readonly announcing: AnnouncingKeys;
+  readonly deletedLocks: DeletedLocks;
   /** The size of all keys, as `bytesOf` counts it. */
   bytes = 0;
   /** The part of it that is in the heap. V8 keeps all but the smallest values outside. */
@@ -39,6 +41,7 @@ export class Keyspace {
     this.#usage = usage;
     this.#changed = changed;
     this.announcing = new AnnouncingKeys(changed);
+    this.deletedLocks = new DeletedLocks(changed);
   }
 
   get leaseCount(): number {

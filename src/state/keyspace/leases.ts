@@ -100,7 +100,7 @@ export function endLease(
     else if (lease.lease.atEnd === "delete") changes.delete(key);
     else changes.put(name, { value: key.value, lease: "" }, "none");
   }
-  changes.commit();
+  changes.commit({ isEndOfLease: true });
   state.leases.release(lease);
   keyspace.removeLease(lease);
 }

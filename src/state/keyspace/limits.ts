@@ -34,6 +34,12 @@ export const keyspaceLimits = {
   leaseTtlMsMin: 1_000,
   /** As in etcd. */
   leaseTtlMsMax: 9_000_000_000_000,
+  /** Clients that want no lock delay ask for 1 ms, which has passed by the time of their request. */
+  lockDelayMsMin: 10,
+  /** As in Consul. */
+  lockDelayMsMax: 60_000,
+  /** The lock delays of deleted keys, which are kept for the longest delay: about 100,000. Beyond this, the oldest ends. */
+  deletedLocksBytes: 16 * 1024 * 1024,
 } as const;
 
 export type KeyspaceLimits = Readonly<Record<keyof typeof keyspaceLimits, number>>;

@@ -51,6 +51,13 @@ export interface Lease {
   readonly data: Uint8Array;
 }
 
+/** After a Consul session has ended, nobody may lock its keys for a while. */
+export interface LockDelay {
+  /** The delay counts from this change. */
+  readonly modRevision: number;
+  readonly lockDelayMs: number;
+}
+
 /** One key, or with `end` all keys from `name` up to but without `end`. */
 export interface KeyRange {
   readonly name: string;

@@ -1,7 +1,7 @@
 /** Queries on keys and their leases. All results are from the applied state in memory. */
 
 import type { Instance } from "../registry/model.ts";
-import type { Key, KeyRange, Lease, KeyRoot } from "./model.ts";
+import type { Key, KeyRange, Lease, KeyRoot, LockDelay } from "./model.ts";
 
 export interface KeyQuery {
   /** At most this many keys; 0 to only count them. */
@@ -54,6 +54,8 @@ export interface KeyspaceView {
   instanceOf(key: Key): Instance | null;
   /** The names of the keys that announce the instance, in order. */
   keyNamesOf(instance: Instance): readonly string[];
+  /** The lock delay of a Consul key that had this name and was deleted. It may have passed. */
+  deletedLock(name: string): LockDelay | null;
   lease(id: string): LeaseState | null;
   /** The leases whose ids begin with the root. Their order differs between members. */
   leases(root: KeyRoot): readonly LeaseState[];

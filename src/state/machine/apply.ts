@@ -277,12 +277,13 @@ function deregister(context: KeyspaceContext, command: Deregister): RegistryResu
 /**
  * With every entry and within bounds, so that all members remove the same. None of it is a visible change.
  */
-function removeOldData({ registry: state, events, keptResults }: MachineState): void {
+function removeOldData({ registry: state, keyspace, events, keptResults }: MachineState): void {
   const limit = registryLimits.tidiedPerEntry;
   if (!isInForce("eventsOfAnyAge", state.counters)) events.dropOld(state.now, limit);
   keptResults.tidy(state.now, limit);
   state.retainedOverrides.tidy(state.now, limit);
   state.removedServices.tidy(state.now, limit);
+  keyspace.deletedLocks.tidy(state.now, limit);
   state.leases.tidy(state.now, limit);
   forgetEmptyServices(state, limit);
 }

@@ -15,6 +15,7 @@ const kinds = [
   ["secondBarrier", "advice"],
   ["thirdBarrier", "advice-9"],
   ["fourthBarrier", "advice-10"],
+  ["fifthBarrier", "advice-11"],
 ] as const satisfies readonly (readonly [Rule, string])[];
 
 export class Barrier extends Recorded {

@@ -55,7 +55,7 @@ import {
   upToLastSet,
 } from "../registry/codec.ts";
 import { readTrouble } from "../registry/data/holds.ts";
-import { instanceStatuses, type ServiceSettings } from "../registry/model.ts";
+import { drainEnds, instanceStatuses, type ServiceSettings } from "../registry/model.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import type { Origin } from "../common/shared-state.ts";
 import { commandVersion, isInForce } from "../common/versions.ts";
@@ -290,6 +290,7 @@ function commandFields(command: Command): readonly unknown[] {
           one.output,
         ]),
         command.voters,
+        ...(command.unlessCritical ? [true] : []),
       ];
     case "transaction":
       return transactionFields(command);
@@ -398,6 +399,7 @@ function readReportChecks(fields: FieldReader): ReportChecks {
       })),
     ),
     voters: fields.list("voters", (item) => item.text()),
+    ...(fields.hasMore() && fields.boolean() && { unlessCritical: true }),
   };
 }
 
@@ -458,6 +460,7 @@ const patchReaders: {
   status: (fields) => fields.oneOfOrNull(instanceStatuses),
   ttlMs: (fields) => fields.integerOrNull(),
   drained: (fields) => fields.boolean(),
+  drainedUntil: (fields) => fields.oneOfOrNull(drainEnds),
 };
 
 const patchNames = Object.keys(patchReaders) as (keyof Patch["changes"])[];

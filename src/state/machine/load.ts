@@ -9,6 +9,7 @@
 import { decode, FieldReader } from "../../base/lib/message-pack.ts";
 import { compareText, splitNames } from "../../base/lib/names.ts";
 import { readAnonymous } from "../administration/codec.ts";
+import { DeletedLock } from "../keyspace/deleted-locks.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { StoredKey } from "../keyspace/stored-key.ts";
 import { registryLimits } from "../registry/limits.ts";
@@ -144,6 +145,11 @@ class Loading {
         state.registry.retainedOverrides.load(retained);
         return retained;
       }
+      case "lock-delay": {
+        const lock = decode(value, key, (fields) => DeletedLock.read(numberIn(key), fields));
+        state.keyspace.deletedLocks.load(lock);
+        return lock;
+      }
       case "removed": {
         const removed = decode(value, key, (fields) => RemovedService.read(numberIn(key), fields));
         state.registry.removedServices.load(removed);
@@ -158,6 +164,7 @@ class Loading {
         decode(value, key, (fields) => state.registry.holds.read(fields));
         return state.registry.holds;
       case "advice-10":
+      case "advice-11":
       case "advice-9":
       case "advice":
       case "barrier":

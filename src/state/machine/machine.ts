@@ -17,7 +17,8 @@ import { selectHistory } from "../registry/data/history.ts";
 import { loadState } from "./load.ts";
 import { instanceOf } from "../keyspace/described-instance.ts";
 import { keysBefore } from "../keyspace/keys-before.ts";
-import type { Key, KeyRange, KeyRoot } from "../keyspace/model.ts";
+import type { Access } from "../administration/tokens.ts";
+import type { Key, KeyRange, KeyRoot, LockDelay } from "../keyspace/model.ts";
 import { StoredKey } from "../keyspace/stored-key.ts";
 import {
   defaultServiceSettings,
@@ -117,6 +118,11 @@ export class Machine implements MachineView {
       service.revision = revision;
       changed.put(service);
     }
+  }
+
+  /** For a restore: see `StoredTokens.follow`. */
+  followAccess(later: Access): void {
+    this.#state.tokens.follow(later);
   }
 
   /** The last step of a restore, after `leapAhead`. */
@@ -355,6 +361,10 @@ export class Machine implements MachineView {
 
   key(name: string): Key | null {
     return this.#state.keyspace.keys.get(name);
+  }
+
+  deletedLock(name: string): LockDelay | null {
+    return this.#state.keyspace.deletedLocks.delayOf(name);
   }
 
   keys(range: KeyRange, { limit = Infinity, at = this.revision, except }: KeyQuery = {}): KeysFound | null {

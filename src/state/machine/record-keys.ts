@@ -11,6 +11,7 @@
  */
 export const recordKinds = [
   "advice-10",
+  "advice-11",
   "advice-9",
   "advice",
   "barrier",
@@ -23,6 +24,7 @@ export const recordKinds = [
   "key-lease",
   "key",
   "lease-block",
+  "lock-delay",
   "meta",
   "override",
   "owned-key",

@@ -4,6 +4,7 @@
  */
 
 import { timeInWords } from "../../base/lib/in-words.ts";
+import type { Access } from "../administration/tokens.ts";
 import { hasExpired } from "../administration/view.ts";
 import { isInForce } from "../common/versions.ts";
 import { listClockKey, perTermMs, putListClock, readListClock } from "../keyspace/list-clock-key.ts";
@@ -17,6 +18,8 @@ export interface Restoration {
   readonly term: number;
   readonly savedAtMs: number;
   readonly nowMs: number;
+  /** The tokens and anonymous grants that still count. Without it, all of the state's do. */
+  readonly access?: Access | undefined;
 }
 
 /** No cluster makes this many changes in a millisecond for long. Revisions keep 15 digits until the year 2286. */
@@ -25,7 +28,8 @@ const revisionsPerMs = 100;
 /** Elections after the state was saved are unknown. This allows for 100 of them, and one more every 30 s. */
 const unknownTerms = { atOnce: 100, everyMs: 30_000 };
 
-export function continueAfterRestore(machine: Machine, { term, savedAtMs, nowMs }: Restoration): void {
+export function continueAfterRestore(machine: Machine, restoration: Restoration): void {
+  const { term, savedAtMs, nowMs, access } = restoration;
   const terms = term + unknownTerms.atOnce + Math.max(0, nowMs - savedAtMs) / unknownTerms.everyMs;
   const leadMs = readListClock(machine.key(listClockKey)).leadMs + Math.ceil(terms * perTermMs);
   const put = putListClock({ offsetMs: nowMs + leadMs - machine.clusterTime, leadMs });
@@ -41,11 +45,12 @@ export function continueAfterRestore(machine: Machine, { term, savedAtMs, nowMs 
   if (isInForce("logins", machine))
     envelopes.push({ ...envelope, command: { kind: "expireLogins", until: Number.MAX_SAFE_INTEGER } });
   machine.apply({ version: machine.commandVersion, envelopes }, machine.clusterTime);
+  if (access !== undefined) machine.followAccess(access);
   machine.leapAhead(nowMs * revisionsPerMs);
   machine.endSessions();
 }
 
-/** The names of the stored tokens that work in the new cluster, whatever happened to them in the old one since. */
+/** The names of the stored tokens that work in the new cluster. */
 export function validTokens({ administration }: Machine, nowMs: number): readonly string[] {
   return [...administration.tokens.all()]
     .filter(({ secret, previous }) =>

@@ -54,6 +54,7 @@ const needs: { readonly [Kind in CommandKind]: Needs<Extract<Command, { kind: Ki
   patch: {
     wideLimits: ({ changes }) => isTooWidePatch(changes),
     lastingDrains: ({ changes }) => changes.drained !== undefined,
+    lastingDecisions: ({ changes }) => changes.drainedUntil !== undefined,
   },
   deregister: {
     lastingDrains: ({ isDisconnect }) => isDisconnect === true,
@@ -81,6 +82,7 @@ const needs: { readonly [Kind in CommandKind]: Needs<Extract<Command, { kind: Ki
     typedChecks: always,
     allVotersConfirm: ({ reports }) =>
       reports.some(({ outcome }) => outcome === "refused" || outcome === "skipped"),
+    heartbeatsOfLiving: ({ unlessCritical }) => unlessCritical === true,
   },
   transaction: {
     keys: always,

@@ -16,9 +16,11 @@ import {
 } from "./check-codec.ts";
 import type { Monitoring, Previous, ServiceEvent } from "./commands.ts";
 import {
+  drainEnds,
   instanceStatuses,
   plainHealth,
   type Declaration,
+  type Drain,
   type HealthRules,
   type Held,
   type Hold,
@@ -136,12 +138,15 @@ function conditionFields(condition: Condition): readonly unknown[] | null {
     lapsed,
     drain?.reason ?? null,
     inherited === null ? null : [inherited.status, inherited.reason],
-    ...(held === null ? [] : [[...holdFields(held), held.lastHeardAt, held.leavesAt, held.isOfNode]]),
+    ...upToLastSet([
+      held && [...holdFields(held), held.lastHeardAt, held.leavesAt, held.isOfNode],
+      drainEndFields(drain),
+    ]),
   ];
 }
 
 function readCondition(fields: FieldReader): Condition {
-  return {
+  const condition = {
     hasLease: fields.boolean(),
     node: fields.textOrNull(),
     checks: fields.list("checks", (item) => item.nested("check", readCheck)),
@@ -151,8 +156,23 @@ function readCondition(fields: FieldReader): Condition {
       status: inner.oneOf(["draining", "down"]),
       reason: inner.text(),
     })),
-    held: fields.hasMore() ? fields.nested("held", readHeld) : null,
+    held: fields.hasMore() ? fields.nestedOrNull("held", readHeld) : null,
   };
+  const end = readDrainEnd(fields);
+  return end === null ? condition : { ...condition, drain: { ...condition.drain!, ...end } };
+}
+
+/** Null for a drain that is not an operator's. */
+export function drainEndFields(drain: Drain | null): readonly unknown[] | null {
+  return drain?.until === undefined ? null : [drain.until, drain.hasOutlastedProcess === true];
+}
+
+export function readDrainEnd(fields: FieldReader): Omit<Drain, "reason"> | null {
+  if (!fields.hasMore()) return null;
+  return fields.nestedOrNull("end of the drain", (inner) => ({
+    until: inner.oneOf(drainEnds),
+    ...(inner.boolean() && { hasOutlastedProcess: true }),
+  }));
 }
 
 export function holdFields({ cause, member, heardAt, until, locksUntil }: Hold): readonly unknown[] {

@@ -6,6 +6,7 @@ import type { Failure } from "../common/failure.ts";
 import type { CheckStatus, DeclaredCheck, NoResponse } from "./checks.ts";
 import type {
   Declaration,
+  DrainEnd,
   HealthRules,
   Instance,
   InstanceKey,
@@ -49,6 +50,8 @@ export interface ReportChecks {
   readonly reports: readonly CheckReport[];
   /** The voters that run probes at present, as the reporting member knows them. Empty if no report is of a probe. */
   readonly voters: readonly string[];
+  /** A report for a check that is critical is not accepted. A heartbeat may have waited while its agent died. */
+  readonly unlessCritical?: true;
 }
 
 /**
@@ -80,8 +83,10 @@ export interface Patch extends InstanceKey {
     readonly metadata?: readonly (readonly [key: string, value: string | null])[] | null;
     readonly status?: InstanceStatus | null;
     readonly ttlMs?: number | null;
-    /** Begins or ends an operator's drain. */
+    /** Begins or ends a drain that a provider may end. Fails with `conflict` if it would end an operator's. */
     readonly drained?: boolean;
+    /** Begins an operator's drain. Null ends any drain. */
+    readonly drainedUntil?: DrainEnd | null;
   };
   readonly incarnation: number | null;
   readonly ifRevision: number | null;

@@ -40,7 +40,7 @@ export const registryLimits = {
   reapedAfterMs: 259_200_000,
   /** The maintenance of a node ends when nothing has run there for this long. */
   idleMaintenanceMs: 3_600_000,
-  /** How long a drain waits for an instance that has expired or lost its connection. */
+  /** How long a drain that ends with its process waits for an instance that has expired or lost its connection. */
   drainKeptMs: 600_000,
   /** Instances that one `expire` entry may remove. */
   expiriesPerEntry: 512,

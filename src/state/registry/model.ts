@@ -43,7 +43,8 @@ export interface Declaration {
 }
 
 /**
- * An operator's settings for an instance. It wins over the declaration, and stays when the id is registered again.
+ * An operator's settings for an instance. It wins over the declaration, and passes to the next instance with its
+ * id or its address.
  */
 export interface Override {
   readonly weight: number | null;
@@ -54,13 +55,29 @@ export interface Override {
   readonly endsAt: number | null;
 }
 
+/** When an operator's drain ends: only with an undrain, or also with the instance's process. */
+export const drainEnds = ["undrain", "restart"] as const;
+export type DrainEnd = (typeof drainEnds)[number];
+
 /**
- * An operator has taken the instance out of use. The drain outlasts reconnects and repeated registrations, and ends
- * with the process: when it deregisters, or when another process registers under its id.
+ * The instance was taken out of use. Every drain outlasts reconnects and repeated registrations. A process has ended when
+ * it deregisters, or when another process registers under its id.
  */
 export interface Drain {
   /** May be empty. */
   readonly reason: string;
+  /**
+   * Only an operator's drain has it. Without it, the drain ends with the process, and the provider may end it too, as
+   * with Consul's maintenance mode.
+   */
+  readonly until?: DrainEnd;
+  /** The process that was drained has ended, and the drain has passed to the next one. */
+  readonly hasOutlastedProcess?: true;
+}
+
+/** What is left of a drain when its process has ended. */
+export function drainOfNextProcess(drain: Drain | null): Drain | null {
+  return drain?.until === "undrain" ? { ...drain, hasOutlastedProcess: true } : null;
 }
 
 /** The status that an instance has because of its node. */

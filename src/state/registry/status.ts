@@ -1,13 +1,13 @@
 /** Why an instance has its status, in words. `statusOf` in `model.ts` decides it. */
 
 import { isFailing, isPending, type Check } from "./checks.ts";
-import type { Instance } from "./model.ts";
+import type { Drain, Instance } from "./model.ts";
 
 /** Why the instance has its status, as the end of a sentence. Null if it has declared that status itself. */
 export function statusCause(instance: Instance): string | null {
   const { override, drain, inherited, declared, checks } = instance;
   if (override !== null && override.status !== null) return `an operator's override: ${override.reason}`;
-  if (drain !== null) return drain.reason === "" ? "drained" : `drained: ${drain.reason}`;
+  if (drain !== null) return drainInWords(drain);
   if (inherited?.status === "draining") return inherited.reason;
   if (declared.status === "draining") return null;
   if (instance.lapsed) return "its heartbeats have stopped";
@@ -16,6 +16,11 @@ export function statusCause(instance: Instance): string | null {
   if (failing.length > 0) return failing.map(describeFailure).join("; ");
   const pending = declared.status === "up" ? checks.find(isPending) : undefined;
   return pending === undefined ? null : `${nameCheck(pending)} has not passed yet`;
+}
+
+function drainInWords({ reason, hasOutlastedProcess }: Drain): string {
+  const drained = reason === "" ? "drained" : `drained: ${reason}`;
+  return hasOutlastedProcess ? `after a restart, still ${drained}` : drained;
 }
 
 /** Whether the instance is listed only for now: it is held, or its connection broke. */

@@ -152,7 +152,7 @@ test("health replaces the first status, but not one that the program sets later"
   expect((await listed()).status).toBe("up");
 });
 
-test("an operator's drain and weight outlast health, and the program's own `up` ends the drain", async () => {
+test("an operator's drain and weight outlast health and the program's own `up`, until an undrain", async () => {
   const { registry, pass, listed, ask } = await start();
   let isHealthy = false;
   const self = await registry.register({ ...web, health: () => isHealthy });
@@ -161,7 +161,9 @@ test("an operator's drain and weight outlast health, and the program's own `up` 
   isHealthy = true;
   await pass(11_000);
   expect(await listed()).toMatchObject({ status: "draining", weight: 7 });
-  await self.update({ status: "up" });
+  for (const status of ["starting", "up"] as const) await self.update({ status });
+  expect(await listed()).toMatchObject({ status: "draining", weight: 7 });
+  await ask("DELETE", "/v1/services/web/instances/w1/drain");
   expect(await listed()).toMatchObject({ status: "up", weight: 7 });
 });
 

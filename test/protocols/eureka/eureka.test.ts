@@ -372,6 +372,10 @@ test("a provider reports its own status with write, and undoes neither a drain n
   expect(await after("reader", "PUT", "DOWN")).toBe("403 UP");
   for (const value of ["DOWN", "UNKNOWN", "UP", "OUT_OF_SERVICE"])
     expect(await after("web", "PUT", value)).toBe(`200 ${value}`);
+  await register("UNKNOWN");
+  expect(await after("reader", "PUT", "UP"), "as in Eureka, it outlasts a registration").toBe(
+    "403 OUT_OF_SERVICE",
+  );
   expect(await after("web", "DELETE", "UP")).toBe("200 UP");
 
   await after("ops", "PUT", "OUT_OF_SERVICE");
@@ -385,6 +389,19 @@ test("a provider reports its own status with write, and undoes neither a drain n
   member.commit({ kind: "patch", ...key, changes: { drained: true }, incarnation: null, ifRevision: null });
   expect((await register("UP")).status).toBe(204);
   for (const method of ["PUT", "DELETE"]) expect(await after("web", method, "UP")).toBe("200 OUT_OF_SERVICE");
+});
+
+test("without tokens, no request of Eureka's API replaces a status that an operator has set in Rollcall", async () => {
+  const { url, ask, member } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
+  const send = async (method: string, path: string, body: string | null = null): Promise<number> =>
+    (await fetch(`${url}/eureka/apps/WEB${path}`, { method, body })).status;
+  await send("POST", "", JSON.stringify({ instance: { ...web, instanceId: "a" } }));
+  await ask("PUT", "/v1/services/web/instances/a/override", { body: { status: "down", reason: "bad disk" } });
+  for (const value of ["DOWN", "UP"]) expect(await send("PUT", `/a/status?value=${value}`)).toBe(200);
+  expect(await send("DELETE", "/a/status?value=UP")).toBe(409);
+  expect(member.registry.instances("default", "web")).toMatchObject([
+    { override: { status: "down", reason: "bad disk" } },
+  ]);
 });
 
 test.each([

@@ -173,6 +173,7 @@ const patchFields = {
       status: maybe(status),
       ttlMs: maybe(ttlMs),
       drained: fc.boolean(),
+      drainedUntil: fc.constantFrom("undrain" as const, "restart" as const, null),
     },
     { requiredKeys: [] },
   ),
@@ -319,11 +320,15 @@ const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { 
     kind: fc.constant("batch" as const),
     operations: fc.array(operation, { maxLength: 5 }),
   }),
-  reportChecks: fc.record({
-    kind: fc.constant("reportChecks" as const),
-    reports: fc.array(report.map(spread), { maxLength: 12 }),
-    voters: fc.subarray(["n1", "n2", "n3"]),
-  }),
+  reportChecks: fc.record(
+    {
+      kind: fc.constant("reportChecks" as const),
+      reports: fc.array(report.map(spread), { maxLength: 12 }),
+      voters: fc.subarray(["n1", "n2", "n3"]),
+      unlessCritical: fc.constant(true as const),
+    },
+    { requiredKeys: ["kind", "reports", "voters"] },
+  ),
   transaction,
   nodeWrites,
   grantLease,

@@ -72,8 +72,8 @@ test("a bounded number of overrides is kept for removed instances, and the oldes
   harness.entry(...ids.slice(0, -1).map((id) => anEnvelope(deregister(id))));
   harness.restart();
   harness.ok(deregister(ids.at(-1) ?? ""));
-  expect(harness.ok(register("z")).instance.override).toBeNull();
-  expect(harness.ok(register("i0")).instance.override).toMatchObject({ weight: 0 });
+  expect(harness.ok(register("z", { port: 1 })).instance.override).toBeNull();
+  expect(harness.ok(register("i0", { port: 2 })).instance.override).toMatchObject({ weight: 0 });
 });
 
 test("an override ends at its time, as a visible change", () => {
@@ -159,7 +159,7 @@ test("large overrides of instances that are gone are kept within a size, the sam
   const override = { weight: null, tags, status: null, reason: "", endsInMs: null };
   const harness = new Harness();
   for (let i = 0; i < 70; i += 1) {
-    harness.ok(register(`i${i}`));
+    harness.ok(register(`i${i}`, { port: i + 1 }));
     harness.ok({ kind: "setOverride", ...aKey(`i${i}`), override });
     harness.ok(deregister(`i${i}`));
     if (i === 40) harness.restart();

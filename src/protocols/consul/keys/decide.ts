@@ -52,7 +52,8 @@ export function decide(caller: Caller, change: Change, present: Entry | null): D
       if (lease === null) return new RollcallError("unavailable", `invalid session "${session}"`);
       const { lockDelayMs } = sessionDataOf(lease);
       if (present?.session === session) return decidePut(caller, change, present, { lockDelayMs });
-      if (present !== null && isLocked(caller, present)) return refusal(change, "is locked already");
+      if ((present !== null && isLocked(caller, present)) || isDelayedAfterDeletion(caller, change.name))
+        return refusal(change, "is locked already");
       return decidePut(caller, change, present, {
         session,
         lockDelayMs,
@@ -114,6 +115,11 @@ function refusal({ name }: Change, why: string): RollcallError {
 /** Whether a session holds the key, or its lock delay has not passed. */
 function isLocked(caller: Caller, entry: Entry): boolean {
   return entry.session !== "" || delayMsOf(caller, entry) > 0;
+}
+
+function isDelayedAfterDeletion(caller: Caller, name: string): boolean {
+  const delay = caller.view.deletedLock(keyRoots.consul + name);
+  return delay !== null && caller.core.shared(LockDelays).remainingMs(caller, delay) > 0;
 }
 
 /** The lock delay that is left. None of it has passed while a session holds the key, or since a write of this transaction. */

@@ -1,18 +1,16 @@
 /**
  * After a session has ended without releasing its lock, its holder may still believe that it has the lock. So nobody
- * gets the lock for the session's `LockDelay`. The end of the session is the key's last change.
+ * gets the lock for the session's `LockDelay`. The end of the session is the key's last change, or its deletion.
  *
  * Two clocks tell how long ago that was at least. The member's own counts from when it applied the change, so it starts
  * again with the member. Cluster time survives restarts and snapshots, but stands still while there is no lease.
  */
 
 import type { Caller, ServingCore } from "../../../serving/contract.ts";
-import type { Entry } from "./entry.ts";
+import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
+import type { LockDelay } from "../../../state/keyspace/model.ts";
 
-export const lockDelayMsMax = 60_000;
-
-/** Clients that want no delay ask for 1 ms, which has passed by the time of their request. */
-const shortestMs = 10;
+const { lockDelayMsMin, lockDelayMsMax } = keyspaceLimits;
 
 const noteEveryMs = 250;
 
@@ -30,8 +28,8 @@ export class LockDelays {
   }
 
   /** For how long nobody may lock this key, which has no session. Whole milliseconds; 0 if it is free. */
-  remainingMs({ view, member }: Caller, { modRevision, lockDelayMs }: Entry): number {
-    if (lockDelayMs < shortestMs) return 0;
+  remainingMs({ view, member }: Caller, { modRevision, lockDelayMs }: LockDelay): number {
+    if (lockDelayMs < lockDelayMsMin) return 0;
     const applied = this.#notes.find(({ revision }) => revision >= modRevision);
     const hereMs = applied === undefined ? 0 : performance.now() - applied.atMs;
     const passedMs = Math.max(hereMs, member.clusterNow() - view.timeOf(modRevision));

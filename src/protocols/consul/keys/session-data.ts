@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { aliveCheckId } from "../../../base/lib/reserved.ts";
 import { checksOf } from "../../../serving/legacy/any-version.ts";
+import { isStandIn } from "../../../state/keyspace/ended-sessions.ts";
 import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
 import { hasLivingAgent } from "../../../state/registry/agents.ts";
 import { isNode, nodesPlace, ownHold, type Instance } from "../../../state/registry/model.ts";
@@ -76,11 +77,12 @@ export function failingCheck(caller: Caller, session: SessionData): string | nul
   return null;
 }
 
-/** A session without a TTL lasts as long as its agent, but a lease at most a day. */
-async function renewSessionsOfAgents(own: Caller): Promise<boolean> {
+/** A session without a TTL lasts until it is destroyed or its agent dies, but a lease at most a day. */
+async function renewSessionsWithoutTtl(own: Caller): Promise<boolean> {
   const lasting = own.view.leases(keyRoots.consul).filter((lease) => {
     const { hasAgent, ttl, node } = sessionDataOf(lease);
-    return hasAgent && !durationMs(ttl, "TTL") && hasLivingAgent(nodeRecord({ caller: own }, node));
+    if (isStandIn(lease) || durationMs(ttl, "TTL")) return false;
+    return !hasAgent || hasLivingAgent(nodeRecord({ caller: own }, node));
   });
   return (await Promise.all(lasting.map(({ id }) => own.renewLease(id)))).every(({ ok }) => ok);
 }
@@ -94,7 +96,7 @@ export function endFailedSessions(core: ServingCore): void {
   let renewAt = 0;
   core.whileLeader("end Consul sessions whose checks fail", lookEveryMs, async (own) => {
     const now = own.member.clusterNow();
-    if (now >= renewAt) renewAt = now + ((await renewSessionsOfAgents(own)) ? renewEveryMs : renewAgainMs);
+    if (now >= renewAt) renewAt = now + ((await renewSessionsWithoutTtl(own)) ? renewEveryMs : renewAgainMs);
     await core.shared(Directory).catchUp();
     const { failures } = core.shared(Directory);
     if (failures === seenFailures && own.view.expiry.markCount === 0) return;

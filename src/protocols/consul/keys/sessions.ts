@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { z } from "zod";
 import { aliveCheckId } from "../../../base/lib/reserved.ts";
+import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
 import type { LeaseState } from "../../../state/keyspace/view.ts";
 import { compareText } from "../../../base/lib/names.ts";
@@ -24,7 +25,6 @@ import { agentNode, findOn, nodeNamed } from "../services/lookup.ts";
 import { isSameName } from "../machine.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { nameBytes } from "./entry.ts";
-import { lockDelayMsMax } from "./lock-delay.ts";
 import { failingCheck, holderOf, sessionDataOf, type SessionData } from "./session-data.ts";
 
 const lockDelayMsDefault = 15_000;
@@ -69,7 +69,7 @@ export async function createSession(call: ConsulCall): Promise<HttpResponse> {
   const data: SessionData = {
     name: given.Name,
     ttl: String(given.TTL),
-    lockDelayMs: Math.min(Math.max(lockDelayMs ?? lockDelayMsDefault, 0), lockDelayMsMax),
+    lockDelayMs: Math.min(Math.max(lockDelayMs ?? lockDelayMsDefault, 0), keyspaceLimits.lockDelayMsMax),
     node,
     nodeChecks,
     serviceChecks,

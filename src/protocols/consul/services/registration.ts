@@ -55,7 +55,8 @@ export async function putService(
   const key = present?.service === name ? keyOf(present) : freeKey(call, name, described);
   const written = await put(call, key, withLogin(caller, described, present), present, changes);
   if (present?.drain && written.drain === null) {
-    const drain = { changes: { drained: true }, reason: present.drain.reason };
+    const { until, reason } = present.drain;
+    const drain = { changes: until === undefined ? { drained: true } : { drainedUntil: until }, reason };
     await caller.write({ kind: "patch", ...key, ...drain, incarnation: null, ifRevision: null });
   }
   // This member has caught up by now, so it also knows what another member has just registered under this id.

@@ -169,6 +169,7 @@ export const examples: Readonly<Record<string, Example>> = {
     body: { reason: "deploy 7", waitMs: 5_000 },
     response: { revision: 43, propagated: true, polling },
   },
+  undrainInstance: { response: { instance: { ...single, revision: 44 }, revision: 44, changed: true } },
   getDrainProgress: { response: polling },
   renewInstances: {
     body: {

@@ -22,7 +22,7 @@ import { serviceName } from "../../../serving/input/schema-parts.ts";
 import { drainRequest, instancePatch, instanceRegistration, toChanges } from "../schema/request-schemas.ts";
 import { toDeclaration } from "../../../serving/input/registration.ts";
 import { toMonitoring } from "../schema/checks.ts";
-import { completePatch, drainPatch } from "./patches.ts";
+import { completePatch, drainPatch, undrainPatch } from "./patches.ts";
 
 const path = "/v1/services/{service}/instances/{id}";
 const params = { service: serviceName, id: serviceName };
@@ -81,7 +81,7 @@ export const patch: Endpoint = write({
       isTagged: true,
     },
   ],
-  errors: ["not_registered", "superseded", "precondition_failed", "storage_full"],
+  errors: ["not_registered", "superseded", "conflict", "precondition_failed", "storage_full"],
   handle: async (call) => {
     const { ifRevision } = preconditions(call.exchange.request, { takesIfNoneMatch: false });
     const patched = await call.write(
@@ -102,7 +102,8 @@ export const deregister: Endpoint = write({
   policy: policies.keepInstance,
   method: "DELETE",
   path,
-  summary: "Deregister an instance.",
+  summary:
+    "Deregister an instance. Without `incarnation`, the leader of an election stays listed as `down` until its lease ends.",
   params,
   query: { incarnation },
   body: noBody,
@@ -142,22 +143,26 @@ export const drain: Endpoint = write({
   method: "POST",
   path: `${path}/drain`,
   summary:
-    "Set the status to `draining`, and wait until every open watch on every member has been sent the change. Consumers that poll learn it later: see `polling` in the response. Without `incarnation` the drain outlasts reconnects and repeated registrations: it ends when a patch sets another status, when the instance deregisters, or when another `session` registers the id.",
+    "Set the status to `draining`, and wait until every open watch on every member has been sent the change. Consumers that poll learn it later: see `polling` in the response. Without `incarnation` the drain is an operator's: no request of the provider ends it, and by default it outlasts a restart.",
   params,
   query: { incarnation },
   body: optionalBody(drainRequest),
   responses: [{ status: 200, description: "Which consumers have the change.", schema: schemas.drained }],
-  errors: ["not_registered", "superseded", "storage_full"],
+  errors: ["not_registered", "superseded", "conflict", "storage_full"],
   handle: async (call) => {
-    const { reason, waitMs, waitForPolls } = call.body;
+    const { reason, until, waitMs, waitForPolls } = call.body;
     const { revision } = await call.write(
-      drainPatch(call.caller, {
-        kind: "patch",
-        ...keyInPath(call),
-        incarnation: call.query.incarnation ?? null,
-        ifRevision: null,
-        ...(reason === undefined ? {} : { reason }),
-      }),
+      drainPatch(
+        call.caller,
+        {
+          kind: "patch",
+          ...keyInPath(call),
+          incarnation: call.query.incarnation ?? null,
+          ifRevision: null,
+          ...(reason === undefined ? {} : { reason }),
+        },
+        until,
+      ),
     );
     const untilMs = performance.now() + waitMs;
     const waitingFor = await call.caller.cluster.awaitSubscribers(revision, waitMs);
@@ -168,6 +173,29 @@ export const drain: Endpoint = write({
         : await pollingAfterDrain(call.caller, keyInPath(call), waitForPolls ? untilMs : 0);
     if (waitingFor.length === 0) return json(200, { revision, propagated: true, polling });
     return json(200, { revision, propagated: false, waitingFor, polling });
+  },
+});
+
+export const undrain: Endpoint = write({
+  id: "undrainInstance",
+  policy: policies.writeInstance,
+  method: "DELETE",
+  path: `${path}/drain`,
+  summary: "End the drain of an instance. It gets calls again, unless it is out of use for another reason.",
+  params,
+  body: noBody,
+  responses: [
+    {
+      status: 200,
+      description: "The instance after the change.",
+      schema: schemas.changedInstance,
+      isTagged: true,
+    },
+  ],
+  errors: ["not_registered", "storage_full"],
+  handle: async (call) => {
+    const patched = await call.write(undrainPatch(call.caller, keyInPath(call)));
+    return json(200, changedJson(patched, call), tagOf(patched));
   },
 });
 

@@ -8,7 +8,7 @@ import { sumOf } from "../../../base/lib/traffic-split.ts";
 import type { Patch } from "../../../state/registry/commands.ts";
 import { releasedMax } from "../../../base/lib/hold-causes.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
-import type { ServiceSettings } from "../../../state/registry/model.ts";
+import { drainEnds, type ServiceSettings } from "../../../state/registry/model.ts";
 import { changes, declaration, session, tags, version, weight } from "../../../serving/input/registration.ts";
 import { orders } from "../../../serving/reads/ordering.ts";
 import { namespaceParameter } from "../../../serving/listeners/http/parameters.ts";
@@ -126,6 +126,11 @@ export const override = strict({
 
 export const drainRequest = strict({
   reason: text(registryLimits.reasonChars).optional().describe("Shown as the instance's `statusReason`."),
+  until: oneOf(drainEnds)
+    .optional()
+    .describe(
+      "When the drain ends. With `undrain`, the default, only a `DELETE` of the drain ends it. With `restart`, it also ends with the instance's process, as a deployment needs it.",
+    ),
   waitMs: integer(0, timeouts.writeMsMax, "milliseconds")
     .default(timeouts.writeMsDefault)
     .describe("The longest wait for consumers to get the change."),

@@ -11,12 +11,12 @@ import { isNode, nodeOf, ownHold, type Held, type Instance, type InstanceKey } f
 import { noteDeparture } from "../hearing.ts";
 import { HistoryLine } from "../data/history.ts";
 import { heldWith, inheritedFrom, oldestOf } from "../data/nodes.ts";
-import { RetainedOverride } from "../data/retained-overrides.ts";
-import { keyText, type Registration } from "../data/registration.ts";
+import type { Registration } from "../data/registration.ts";
 import type { Service } from "../data/service.ts";
 import { ServiceChange } from "../data/service-change.ts";
 import type { RegistryState } from "../data/registry-state.ts";
 import type { HistoryEvent } from "../view.ts";
+import { retainDecisions } from "./decisions.ts";
 import { isInForce } from "../../common/versions.ts";
 
 /** The state and the entry that a command works with. */
@@ -135,10 +135,15 @@ export function firstInstance(state: RegistryState, fields: InstanceFields): Ins
   return makeInstance(state, fields, revision, revision);
 }
 
-export function announceAdded(context: Context, service: Service, registration: Registration): void {
+export function announceAdded(
+  context: Context,
+  service: Service,
+  registration: Registration,
+  reason: string | null,
+): void {
   const { instance } = registration;
   const event = { type: "put", revision: instance.revision, instance } as const;
-  announce(context, service, event, registration, { type: "registered", reason: null });
+  announce(context, service, event, registration, { type: "registered", reason });
   followNode(context, instance);
 }
 
@@ -180,7 +185,7 @@ function asPrevious(state: RegistryState, previous: Instance): Previous {
   return isInForce("previousInEvents", state.counters) ? { previous } : {};
 }
 
-/** Removes a registration with its lease. Its override waits for the next registration under the same id. */
+/** Removes a registration with its lease. Its override and its drain wait for the next registration. */
 export function removeInstance(
   context: Context,
   registration: Registration,
@@ -202,17 +207,7 @@ export function removeInstance(
   state.changed.remove(registration);
   const owner = isInForce("poolShares", state.counters) ? registration.owner : null;
   if (service.instanceCount === 0 && service.settings === null) service.changeSettings(null, owner);
-  const { override, session } = instance;
-  const drain = (note.mayReturn ?? reason === "expired") ? instance.drain : null;
-  if (override !== null || drain !== null) {
-    const decisions = {
-      override,
-      drain,
-      session,
-      owner: override === null ? owner : registration.overrideOwner,
-    };
-    state.retainedOverrides.retain(new RetainedOverride(keyText(instance), decisions, state.now, revision));
-  }
+  retainDecisions(state, registration, { mayReturn: note.mayReturn ?? reason === "expired", revision });
   const { namespace, service: name, id } = instance;
   const event = { type: "delete", revision, reason, namespace, service: name, id } as const;
   announce(context, service, { ...event, ...asPrevious(state, instance) }, registration, note);

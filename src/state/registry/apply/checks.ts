@@ -40,13 +40,15 @@ import { nameCheck } from "../status.ts";
 import { positionOf } from "../../../base/lib/sorted-by-name.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
 
-export function applyReportChecks(context: Context, { reports, voters }: ReportChecks): RegistryResult {
+export function applyReportChecks(context: Context, command: ReportChecks): RegistryResult {
+  const { reports, voters, unlessCritical = false } = command;
   const accepted = reports.map((report) => {
     const registration = context.state.catalog.find(report);
     if (registration === null) return false;
     const { incarnation, checks } = registration.instance;
     const position = checks.findIndex(({ definition }) => definition.id === report.check);
     if (position < 0 || incarnation !== (report.incarnation ?? incarnation)) return false;
+    if (unlessCritical && checks[position]!.result.status === "critical") return false;
     const output = shorten(registryLimits.checkOutputChars, report.output);
     const place = { context, registration, position };
     const { outcome } = report;

@@ -3,10 +3,12 @@
  * gets a short deadline instead, which a hold can keep.
  */
 
+import { isInForce } from "../../common/versions.ts";
 import type { Registration } from "../data/registration.ts";
 import type { RegistryResult, Deregister } from "../commands.ts";
 import { disconnectReason } from "../model.ts";
-import { notRegistered, removeInstance, type Context } from "./change.ts";
+import { isElection } from "../waits.ts";
+import { changeInstance, notRegistered, removeInstance, type Context } from "./change.ts";
 import { lastRenewalOf } from "./keep-alive.ts";
 import { checkIncarnation } from "./preconditions.ts";
 
@@ -17,7 +19,8 @@ export function applyDeregister(context: Context, command: Deregister): Registry
   const refused = checkIncarnation(registration, command.incarnation);
   if (refused !== null) return refused;
   const { afterMs, isDisconnect = false } = command;
-  if (afterMs === undefined || registration.instance.suspect || !registration.instance.hasLease)
+  if (mayStillLead(context, registration, command)) depose(context, registration);
+  else if (afterMs === undefined || registration.instance.suspect || !registration.instance.hasLease)
     removeDeregistered(context, registration, isDisconnect);
   else {
     registration.suspicion = {
@@ -29,6 +32,32 @@ export function applyDeregister(context: Context, command: Deregister): Registry
     state.leases.move(registration, state.now + afterMs, registration.via);
   }
   return { ok: true, kind: "deregister", revision: state.counters.revision };
+}
+
+/** The leader of an election resigns with its incarnation. Otherwise it learns of its end only at its next renewal. */
+function mayStillLead({ state }: Context, { instance, dueAt }: Registration, command: Deregister): boolean {
+  if (!isInForce("leadersLetGo", state.counters) || !isElection(instance) || !instance.hasLease) return false;
+  return dueAt > state.now && (command.incarnation === null || instance.session === deposedSession);
+}
+
+const deposedSession = "deposed";
+
+/** The new incarnation makes the leader's next renewal fail. The deadline stays, so nobody is elected before it. */
+function depose(context: Context, registration: Registration): void {
+  const { instance, dueAt, via } = registration;
+  if (instance.session === deposedSession) return;
+  const { leases, checkEnds } = context.state;
+  const declared = { ...instance.declared, status: "down" } as const;
+  const reason = "deregistered: the next leader is elected when the lease of this one ends";
+  // As for any new incarnation, by which the heaps order equal times.
+  leases.release(registration);
+  checkEnds.delete(registration.slot);
+  registration.connection = 0;
+  const changes = { isNewRegistration: true, session: deposedSession, declared };
+  changeInstance(context, registration, changes, { type: "replaced", reason });
+  leases.grant(registration, dueAt, via);
+  context.state.noteCheckDeadlines(registration);
+  context.state.noteOverrideEnd(registration);
 }
 
 /** A service that was removed for silence will not return. */

@@ -32,6 +32,14 @@ export function applyPatch(context: Context, command: Patch): RegistryResult {
   if (fault !== null) {
     return failure("invalid_argument", `with the patch ${fault}`, registration.instance.revision);
   }
+  const present = registration.instance.drain;
+  if (command.changes.drained === false && present?.until !== undefined)
+    return failure(
+      "conflict",
+      `an operator has drained ${command.id} in service ${command.service}, so this request cannot put it back into use; ` +
+        "run `rollcall undrain`, or send DELETE to the path of its drain",
+      registration.instance.revision,
+    );
   const changed = changedFields(declared, patched);
   if (changed.length > 0) {
     const note = noteOf(declared, patched, changed, reason);
@@ -39,12 +47,21 @@ export function applyPatch(context: Context, command: Patch): RegistryResult {
     changeInstance(context, registration, { declared: patched }, note);
     if (patched.ttlMs !== declared.ttlMs) restartLease(context, registration);
   }
-  const { drained } = command.changes;
-  const isDrainNew = drained !== undefined && drained !== (registration.instance.drain !== null);
-  if (isDrainNew) setDrain(context, registration, drained ? { reason: reason ?? "" } : null);
+  const drain = patchedDrain(present, command);
+  const isDrainNew = drain !== present;
+  if (isDrainNew) setDrain(context, registration, drain);
   const { instance } = registration;
   const { revision } = instance;
   return { ok: true, kind: "patch", instance, revision, changed: changed.length > 0 || isDrainNew };
+}
+
+/** Returns `present` itself if the drain stays as it is. */
+function patchedDrain(present: Drain | null, { changes, reason }: Patch): Drain | null {
+  const { drained, drainedUntil: until } = changes;
+  if (until === null || drained === false) return null;
+  if (until !== undefined && until !== present?.until)
+    return { reason: reason ?? present?.reason ?? "", until };
+  return present ?? (drained === true ? { reason: reason ?? "" } : null);
 }
 
 function setDrain(context: Context, registration: Registration, drain: Drain | null): void {

@@ -17,17 +17,12 @@ import {
 } from "../declaration.ts";
 import { noteRegistration } from "../hearing.ts";
 import { limitsOf, registryLimits } from "../limits.ts";
-import {
-  connectionSession,
-  type Declaration,
-  type Drain,
-  type HealthRules,
-  type Instance,
-} from "../model.ts";
+import { type Declaration, type Drain, type HealthRules, type Instance } from "../model.ts";
 import { Registration } from "../data/registration.ts";
 import { announceAdded, firstInstance, type Context } from "./change.ts";
 import { areSameChecks, checksFor, restartChecks } from "./checks.ts";
 import { inheritsAbandonedCheck, noteArrival } from "./dead-machines.ts";
+import { claimDecisions, drainAfter } from "./decisions.ts";
 import { releaseTwins } from "../../legacy/registry/twins-before-10.ts";
 import { changeAlive, keepAlive } from "./keep-alive.ts";
 import { checkRevision } from "./preconditions.ts";
@@ -111,13 +106,6 @@ function isSameMonitoring(instance: Instance, { checks, hasLease, node }: Monito
   return instance.hasLease === hasLease && instance.node === node && areSameChecks(instance.checks, checks);
 }
 
-/** The drain of an earlier registration, unless the sessions show that this is another process. */
-function drainAfter(before: Pick<Instance, "drain" | "session"> | null, { session }: Register): Drain | null {
-  if (before === null) return null;
-  const namesProcess = session !== null && !session.startsWith(connectionSession);
-  return namesProcess && session !== before.session ? null : before.drain;
-}
-
 function isSameHealth(left: HealthRules | null, right: HealthRules | undefined): boolean {
   return left?.keepDownMs === right?.keepDownMs && left?.checks === right?.checks;
 }
@@ -143,7 +131,7 @@ export function registerNew(
   const { state, envelope } = context;
   const service = state.catalog.ensure(command.namespace, command.service);
   const { checks, hasLease, node } = command.monitoring ?? leaseOnly;
-  const retained = state.retainedOverrides.claim(command, state.now);
+  const retained = claimDecisions(state, service, command);
   const instance = firstInstance(state, {
     // The service's own strings, so that instances do not each hold a copy of its name.
     namespace: service.namespace,
@@ -160,7 +148,7 @@ export function registerNew(
     checks: checksFor(context, service, { declared, checks }, null),
     lapsed: false,
     held: null,
-    drain: returning?.drain ?? drainAfter(retained, command),
+    drain: returning?.drain ?? retained?.drain ?? null,
   });
   const registration = new Registration(
     instance,
@@ -175,7 +163,11 @@ export function registerNew(
   state.index(registration);
   state.changed.put(registration);
   grantLease(context, registration);
-  announceAdded(context, service, registration);
+  const hasInherited = retained?.isOfAddress === true && (retained.override ?? retained.drain) !== null;
+  const reason = hasInherited
+    ? "it keeps what an operator has decided for the last instance at its address"
+    : null;
+  announceAdded(context, service, registration, reason);
   restartChecks(context, registration, checks, null);
   releaseTwins(context, service, registration);
   return registered(registration, { created: true, changed: true });

@@ -1,20 +1,21 @@
 /**
- * Overrides whose instance is gone. An override belongs to an id and not to one registration: a process that
- * deregisters and comes back must not lose what an operator has set for it. The drain of an instance that
- * has expired waits here too, for registryLimits.drainKeptMs.
+ * The overrides and drains of instances that are gone. They wait for the next instance with that id or at that address:
+ * see `apply/decisions.ts`.
  *
  * They are kept as long as empty services, within registryLimits.overridesRetained and overridesRetainedBytes.
  * Those of one token take no more than its quota.
  */
 
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
-import { overrideFields, readOverride } from "../codec.ts";
+import { joinNames } from "../../../base/lib/names.ts";
+import { drainEndFields, overrideFields, readDrainEnd, readOverride, upToLastSet } from "../codec.ts";
 import { registryLimits } from "../limits.ts";
-import type { Drain, InstanceKey, Override } from "../model.ts";
+import { drainOfNextProcess, type Drain, type Instance, type InstanceKey, type Override } from "../model.ts";
 import { numberKey, Recorded } from "../../common/records.ts";
 import { FairQueue } from "../../common/fair-queue.ts";
 import type { SharedState } from "../../common/shared-state.ts";
 import { isInForce } from "../../common/versions.ts";
+import { addressOf } from "../silence.ts";
 import { overrideBytes } from "../size.ts";
 import { keyText } from "./registration.ts";
 
@@ -27,6 +28,13 @@ export interface Decisions {
   readonly owner: string | null;
 }
 
+type Placed = InstanceKey & Pick<Instance, "declared">;
+
+/** The service and the address. Null for an instance without a port, which shares its address with none. */
+export function placeOf({ namespace, service, declared }: Placed): string | null {
+  return declared.port === 0 ? null : joinNames(namespace, service, addressOf(declared));
+}
+
 export class RetainedOverride extends Recorded {
   readonly key: string;
   readonly decisions: Decisions;
@@ -34,13 +42,16 @@ export class RetainedOverride extends Recorded {
   readonly retainedAt: number;
   /** The revision at which it was removed. */
   readonly revision: number;
+  /** `placeOf` the instance. Null if the decisions wait only for its id. */
+  place: string | null;
 
-  constructor(key: string, decisions: Decisions, retainedAt: number, revision: number) {
+  constructor(key: string, decisions: Decisions, retainedAt: number, revision: number, place: string | null) {
     super();
     this.key = key;
     this.decisions = decisions;
     this.retainedAt = retainedAt;
     this.revision = revision;
+    this.place = place;
   }
 
   /** About how much memory it takes: the same on every member. */
@@ -55,7 +66,9 @@ export class RetainedOverride extends Recorded {
   override recordValue(): readonly unknown[] {
     const { override, drain, session, owner } = this.decisions;
     const fields = [this.key, this.retainedAt, override && overrideFields(override)];
-    if (owner !== null) return [...fields, drain?.reason ?? null, drain && session, owner];
+    const newer = upToLastSet([drainEndFields(drain), this.place]);
+    if (owner !== null || newer.length > 0)
+      return [...fields, drain?.reason ?? null, drain && session, owner, ...newer];
     return drain === null ? fields : [...fields, drain.reason, session];
   }
 
@@ -65,14 +78,16 @@ export class RetainedOverride extends Recorded {
     const override = fields.nestedOrNull("override", readOverride);
     const next = (): string | null => (fields.hasMore() ? fields.textOrNull() : null);
     const [reason, session, owner] = [next(), next(), next()];
-    const drain = reason === null ? null : { reason };
-    return new RetainedOverride(key, { override, drain, session, owner }, retainedAt, revision);
+    const end = readDrainEnd(fields);
+    const drain = reason === null ? null : { reason, ...end };
+    return new RetainedOverride(key, { override, drain, session, owner }, retainedAt, revision, next());
   }
 }
 
 export class RetainedOverrides {
   readonly #state: SharedState;
   readonly #byKey: FairQueue<string, RetainedOverride>;
+  readonly #byPlace = new Map<string, RetainedOverride>();
   #bytes = 0;
 
   constructor(state: SharedState) {
@@ -81,6 +96,8 @@ export class RetainedOverrides {
   }
 
   retain(retained: RetainedOverride): void {
+    // Those that are there came from a newer instance, or this one would have claimed them.
+    if (this.#at(retained.place) !== null) retained.place = null;
     this.load(retained);
     const { changed, quotas } = this.#state;
     changed.put(retained);
@@ -96,20 +113,46 @@ export class RetainedOverrides {
 
   /** Takes the decisions for an instance that comes back, without those that have ended meanwhile. */
   claim(key: InstanceKey, now: number): Decisions | null {
-    if (this.#byKey.size === 0) return null;
-    const retained = this.#byKey.get(keyText(key));
+    return this.#byKey.size === 0 ? null : this.#take(this.#byKey.get(keyText(key)), now);
+  }
+
+  /** The same for an instance that has the address of an earlier one. */
+  claimPlace(instance: Placed, now: number): Decisions | null {
+    return this.#byPlace.size === 0 ? null : this.#take(this.#at(placeOf(instance)), now);
+  }
+
+  /** For an instance that has brought its own decisions: those at its address then wait only for their id. */
+  leavePlace(instance: Placed): void {
+    const retained = this.#at(placeOf(instance));
+    if (retained === null) return;
+    this.#byPlace.delete(retained.place!);
+    retained.place = null;
+    this.#state.changed.put(retained);
+  }
+
+  #at(place: string | null): RetainedOverride | null {
+    return place === null ? null : (this.#byPlace.get(place) ?? null);
+  }
+
+  #take(retained: RetainedOverride | null, now: number): Decisions | null {
     if (retained === null) return null;
     this.#drop(retained);
     const { override, drain, session, owner } = retained.decisions;
-    const endsAt = override?.endsAt ?? null;
-    const isOver = isTooOld(retained, now) || (endsAt !== null && endsAt <= now);
-    const isDrainOver = retained.retainedAt <= now - registryLimits.drainKeptMs;
-    return { override: isOver ? null : override, drain: isDrainOver ? null : drain, session, owner };
+    if (isTooOld(retained, now)) return null;
+    const isOver = (override?.endsAt ?? Infinity) <= now;
+    const hasProcessEnded = retained.retainedAt <= now - registryLimits.drainKeptMs;
+    return {
+      override: isOver ? null : override,
+      drain: hasProcessEnded ? drainOfNextProcess(drain) : drain,
+      session,
+      owner,
+    };
   }
 
   /** At load: in order of revision. */
   load(retained: RetainedOverride): void {
     this.#byKey.set(retained.key, retained, retained.decisions.owner, retained.bytes);
+    if (retained.place !== null) this.#byPlace.set(retained.place, retained);
     this.#bytes += retained.bytes;
   }
 
@@ -120,6 +163,7 @@ export class RetainedOverrides {
 
   #drop(retained: RetainedOverride): void {
     this.#byKey.delete(retained.key);
+    if (retained.place !== null) this.#byPlace.delete(retained.place);
     this.#bytes -= retained.bytes;
     this.#state.changed.remove(retained);
   }

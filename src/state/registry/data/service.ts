@@ -63,12 +63,14 @@ export class Service extends Recorded {
   historySlot = 0;
   readonly #registrations = new Map<string, Registration>();
   readonly #instances = new SortedByName(idOf);
-  /** Built when it is first needed, which is only during a hold before the rule `leaderDecides`. */
+  /** Built when it is first needed, which for most services is never. */
   #byAddress: InstanceIndex | null = null;
   /** Instances with checks or health rules. */
   checkedCount = 0;
   /** Instances that have no critical check, and are not kept as down after their lease. */
   aliveCount = 0;
+  /** Instances with an override or a drain. */
+  decidedCount = 0;
   /** Instances that are held. */
   #heldCount = 0;
   readonly #counts = noInstances();
@@ -210,6 +212,7 @@ export class Service extends Recorded {
     this.#counts[status] += difference;
     if (isSuspect(instance)) this.#counts.suspect += difference;
     if (instance.override?.status === "down") this.#counts.outOfService += difference;
+    if (instance.override !== null || instance.drain !== null) this.decidedCount += difference;
     if (isHeld(instance)) this.#heldCount += difference;
     if (hasChecks(instance)) this.checkedCount += difference;
     if (!instance.lapsed && !hasCriticalCheck(instance)) this.aliveCount += difference;

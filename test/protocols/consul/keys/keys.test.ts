@@ -151,10 +151,13 @@ test("a lock whose session ended without a release stays free for the lock delay
 });
 
 /** The key `lock` has just lost its session, which had this delay. `acquire` tries it with another session. */
-async function afterEndOfSession(LockDelay: string) {
+async function afterEndOfSession(LockDelay: string, Behavior = "release") {
   const served = await serveConsul();
   const { ask } = served;
-  const [first, next] = [await createSession(ask, { LockDelay }), await createSession(ask, { TTL: "1h" })];
+  const [first, next] = [
+    await createSession(ask, { LockDelay, Behavior }),
+    await createSession(ask, { TTL: "1h" }),
+  ];
   await ask("PUT", `/kv/lock?acquire=${first}`);
   await ask("PUT", `/session/destroy/${first}`);
   const acquire = async (): Promise<boolean> => (await ask("PUT", `/kv/lock?acquire=${next}`)).json;
@@ -172,6 +175,45 @@ test.each([
     expect(await acquire()).toBe(gets);
   },
 );
+
+test.each(["its session", "a client"])("a lock delay outlasts the key, when %s deletes it", async (who) => {
+  const { ask, member, acquire } = await afterEndOfSession(
+    "30s",
+    who === "its session" ? "delete" : "release",
+  );
+  member.advance(20_000);
+  if (who === "a client") await ask("DELETE", "/kv/lock");
+  expect([(await ask("GET", "/kv/lock")).status, await acquire()]).toEqual([404, false]);
+  await ask("PUT", "/kv/lock", "written again");
+  member.advance(9_999);
+  expect(await acquire()).toBe(false);
+  member.advance(1);
+  expect(await acquire()).toBe(true);
+});
+
+test("a holder that deletes its lock and ends its session leaves no delay", async () => {
+  const { ask } = await serveConsul();
+  const first = await createSession(ask, { LockDelay: "30s", Behavior: "delete" });
+  await ask("PUT", `/kv/lock?acquire=${first}`);
+  await ask("DELETE", "/kv/lock");
+  await ask("PUT", `/session/destroy/${first}`);
+  expect((await ask("PUT", `/kv/lock?acquire=${await createSession(ask)}`)).json).toBe(true);
+});
+
+test("a session without a TTL and without an agent keeps its lock beyond a day", async () => {
+  const { ask, core, member } = await serveConsul();
+  const [lasting] = [await createSession(ask, { TTL: "" }), await createSession(ask, { TTL: "10h" })];
+  await ask("PUT", `/kv/lock?acquire=${lasting}`);
+  const hourMs = 3_600_000;
+  member.advance(19 * hourMs);
+  endFailedSessions(core);
+  await expect
+    .poll(() => member.registry.lease(`consul/${lasting}`)!.dueAt - member.clusterNow())
+    .toBe(24 * hourMs);
+  member.advance(19 * hourMs);
+  expect((await ask("GET", "/session/list")).json).toMatchObject([{ ID: lasting }]);
+  expect((await ask("GET", "/kv/lock")).json).toMatchObject([{ Session: lasting }]);
+});
 
 test("a write to the key neither ends its lock delay nor starts it again", async () => {
   const { ask, member, acquire } = await afterEndOfSession("30s");
