@@ -1,10 +1,12 @@
 /** The work of `restore` and `recover`: choose the most recent source, and prepare a data folder with its state. */
 
 import { resolve } from "node:path";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { timeAndAge } from "../../cluster/storage/disaster/age.ts";
+import type { Backup } from "../../cluster/storage/disaster/backup-file.ts";
+import { accessIn, type TokenChoice } from "../../cluster/storage/disaster/later-access.ts";
 import { asOwnerOf } from "../../cluster/storage/disaster/folder-owner.ts";
 import {
   createCluster,
@@ -20,8 +22,9 @@ import { Progress } from "../output/progress.ts";
 import { dataOf, ownSource, printSources, readSources, rowOf, type Source } from "./sources.ts";
 import { orFailure } from "./storage-failures.ts";
 import { addTargetOptions, targetOf, type Target } from "./target.ts";
+import { chooseTokens, someOf, type TokenOptions } from "./tokens.ts";
 
-interface Options {
+interface Options extends TokenOptions {
   readonly iAcceptDataLoss?: true;
   readonly skipEntry?: readonly number[];
 }
@@ -31,7 +34,10 @@ Stop all members first. Run this at each member that has a data folder, and then
 --config and from the environment. Its old data is kept in a subfolder.
 
 The most recent source is used, by term and then by index. Unless you restore a single backup, the command only shows the
-sources until you add --i-accept-data-loss.`;
+sources until you add --i-accept-data-loss.
+
+A backup's tokens and anonymous grants follow the member's old data: those that were removed, rotated or changed later stay so.
+If that data cannot be read, the command asks for --keep-tokens.`;
 
 export function defineRestore(command: Command): void {
   addTargetOptions(command)
@@ -41,17 +47,24 @@ export function defineRestore(command: Command): void {
       "leaves out the commands of a log entry that cannot be applied; can be repeated",
       (text, earlier: readonly number[] | undefined) => [...(earlier ?? []), wholeNumber(text)],
     )
+    .option(
+      "--keep-tokens <names>",
+      "the tokens of a backup that work again as they were: NAME,NAME, or all, or none",
+    )
+    .addOption(
+      new Option(
+        "--tokens-from <dir>",
+        "the data folder that a backup's tokens follow, if it is not the member's",
+      ).conflicts("keepTokens"),
+    )
     .addHelpText("after", help)
     .action((paths: readonly string[], options: Options) =>
       orFailure(() => restore(command, paths, options)),
     );
 }
 
-async function restore(
-  command: Command,
-  paths: readonly string[],
-  { iAcceptDataLoss, skipEntry }: Options,
-): Promise<void> {
+async function restore(command: Command, paths: readonly string[], options: Options): Promise<void> {
+  const { iAcceptDataLoss, skipEntry } = options;
   const context = contextOf(command);
   const isRestore = command.name() === "restore";
   // A look at the sources needs no target. Otherwise wrong options are reported before the long reading.
@@ -76,8 +89,12 @@ async function restore(
       `Nothing was changed. ${best.dir} is the most recent of these sources. Writes that only lost members have would be lost permanently. Stop all members, then repeat this with --i-accept-data-loss.`,
     );
   }
+  const records = await best.records();
+  const isChosen = (options.keepTokens ?? options.tokensFrom) !== undefined;
+  const choice =
+    best.isBackup || isChosen ? await chooseTokens(best, accessIn(records), target.dir, options) : null;
   // An operator who names one backup, or a state that differed, wants exactly that state.
-  const restored = await write(target, best, !isOneBackup && !best.isWrong);
+  const restored = await write(target, { ...best, records }, !isOneBackup && !best.isWrong, choice);
   const { instances, keptIn, tokens } = restored;
   const lines = [
     `${isRestore ? "Restored" : "Recovered from"} ${best.dir}. It has ${counted(instances, "instance")}, and is the state of ${timeAndAge(best.writtenAtMs)}.`,
@@ -86,21 +103,26 @@ async function restore(
       : `The member's old data is kept in ${resolve(keptIn)}.`,
     nextStepInWords(target),
     "",
-    lossesInWords + tokensInWords(tokens),
+    lossesInWords + tokensInWords(tokens, choice),
   ];
   context.printDone(lines.join("\n"), { ...restored, survivors });
 }
 
-async function write(target: Target, source: Source, isSurvivor: boolean): Promise<RestoredState> {
-  const { clusterId, last, writtenAtMs: savedAtMs } = source;
+async function write(
+  target: Target,
+  source: Omit<Source, "records"> & Pick<Backup, "records">,
+  isSurvivor: boolean,
+  choice: TokenChoice | null,
+): Promise<RestoredState> {
+  const { clusterId, last, writtenAtMs: savedAtMs, records } = source;
   const isOwn = !source.isBackup && resolve(source.dir) === resolve(dataOf(target.dir));
-  const records = await source.records();
+  const tokensAt = choice?.knownAt && { tokensAt: choice.knownAt };
   const progress = new Progress("Writing");
   const state = {
     dir: target.dir,
     records,
-    seed: { clusterId, last, isSurvivor, source: isOwn ? null : resolve(source.dir) },
-    restoration: { term: last.term, savedAtMs, nowMs: Date.now() },
+    seed: { clusterId, last, isSurvivor, ...tokensAt, source: isOwn ? null : resolve(source.dir) },
+    restoration: { term: last.term, savedAtMs, nowMs: Date.now(), access: choice?.access },
     onWritten: (count: number) => progress.report(`${count} of ${records.length} records`),
   };
   return asOwnerOf(target.dir, () => {
@@ -122,18 +144,12 @@ const lossesInWords = `Later writes are lost. Instances with heartbeats or a ses
 These are missing if they were added later, and have their old values if they were changed later:
   Consul services whose checks are HTTP, TCP or gRPC, or that have none: register them again, or restart their programs
   Nacos' persistent instances, Consul's catalog registrations, and other instances without heartbeats
-  keys, configurations, settings, overrides, drains, tokens and quotas
-Later removals are undone.`;
+  keys, configurations, settings, overrides, drains and quotas
+Later removals of these are undone. Tokens that were added later are missing.`;
 
 /** With `-o json` all are listed. */
-const tokensNamed = 20;
-
-function tokensInWords(tokens: readonly string[]): string {
+function tokensInWords(tokens: readonly string[], choice: TokenChoice | null): string {
   if (tokens.length === 0) return "";
-  const more = tokens.length > tokensNamed ? `, and ${tokens.length - tokensNamed} more` : "";
-  return `
-
-These tokens are valid with the secrets and grants of this state, even if they were removed, rotated or changed later:
-  ${tokens.slice(0, tokensNamed).join(", ")}${more}
-Repeat those changes before clients can reach the cluster: ${rollcall} tokens --help`;
+  const how = choice?.knownAt ? "as the old data last had them" : "with the secrets and grants of this state";
+  return `\n\nThese tokens are valid, ${how}:\n  ${someOf(tokens)}`;
 }

@@ -208,6 +208,15 @@ test.each([
   ["only n3 has a seed", [null, null, backup], "waiting for n3 to create"],
   ["n2 and n3 have the same backup", [null, backup, backup], "waiting for n2 to create"],
   ["n3 has survived with a later term", [survivor, null, later], "waiting for n3 to create"],
+  [
+    "n2 knows of the latest revocations",
+    [
+      { ...backup, tokensAt: { term: 2, index: 60 } },
+      { ...backup, tokensAt: { term: 3, index: 55 } },
+      backup,
+    ],
+    "waiting for n2 to create",
+  ],
   ["a chosen backup is older than another seed", [backup, null, later], "different states"],
   ["the seeds are of two clusters", [survivor, null, { ...later, clusterId: "other" }], "different states"],
 ] as const)("the first member creates no cluster if %s", (_, [first, ...others], why) => {

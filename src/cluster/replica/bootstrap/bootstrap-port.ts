@@ -20,6 +20,8 @@ export interface Seed {
   readonly last: EntryId;
   /** Whether a more recent seed may be used instead. True for what a member had, and false for a chosen backup. */
   readonly isSurvivor: boolean;
+  /** For a backup whose tokens follow a later state: the last entry of that state. */
+  readonly tokensAt?: EntryId;
 }
 
 export const phases = ["unused", "idle", "working", "replaced"] as const;

@@ -139,6 +139,8 @@ function founderAmong(listed: readonly OwnIdentity[]): NodeId | undefined {
 function covers(seed: OwnIdentity["seed"], other: OwnIdentity["seed"]): boolean {
   if (other == null) return true;
   if (seed?.clusterId !== other.clusterId || !isAtLeast(seed.last, other.last)) return false;
+  // A member that was behind does not know the last revocations.
+  if (other.tokensAt !== undefined && !isAtLeast(seed.tokensAt ?? seed.last, other.tokensAt)) return false;
   return other.isSurvivor || isAtLeast(other.last, seed.last);
 }
 

@@ -59,8 +59,8 @@ export function readIdentity(bytes: Buffer): BootstrapIdentity {
   }));
 }
 
-function seedToArray({ clusterId, last, isSurvivor }: Seed): readonly unknown[] {
-  return [clusterId, last.term, last.index, isSurvivor];
+function seedToArray({ clusterId, last, isSurvivor, tokensAt }: Seed): readonly unknown[] {
+  return [clusterId, last.term, last.index, isSurvivor, ...(tokensAt ? [tokensAt.term, tokensAt.index] : [])];
 }
 
 function readSeed(fields: FieldReader): Seed {
@@ -68,6 +68,7 @@ function readSeed(fields: FieldReader): Seed {
     clusterId: fields.text(),
     last: { term: fields.integer(0), index: fields.integer(0) },
     isSurvivor: fields.boolean(),
+    ...(fields.hasMore() && { tokensAt: { term: fields.integer(0), index: fields.integer(0) } }),
   };
 }
 
