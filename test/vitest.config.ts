@@ -9,13 +9,14 @@ import { fileURLToPath } from "node:url";
 import { configDefaults, defineConfig, type Plugin } from "vitest/config";
 import { clientBugs } from "./client/provider/model-bugs.ts";
 import { bugs } from "./guarantees/bugs.ts";
+import { propertyBugs } from "./guarantees/property-bugs.ts";
 import { plant } from "./simulation/mutants/plant.ts";
 import { mutants } from "./simulation/mutants/mutants.ts";
 import { HonestReporter } from "./support/reporter.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
-const planted = [...mutants, ...Object.values(bugs), ...clientBugs].find(
+const planted = [...mutants, ...Object.values(bugs), ...clientBugs, ...propertyBugs].find(
   ({ name }) => name === process.env["PLANTED_MUTANT"],
 );
 const hasBug = (id: string): boolean => planted !== undefined && id.endsWith(`/src/${planted.file}`);

@@ -59,7 +59,7 @@ export interface RegistryOptions {
 /** The declaration of an instance by its own process. */
 export interface Declaration extends DeclarationChange {
   readonly service: string;
-  /** Default: that of the token, which is usually `default`. */
+  /** Default: the environment variable `ROLLCALL_NAMESPACE`, or else that of the token, which is usually `default`. */
   readonly namespace?: string | undefined;
   /** Default: host and port, and something that no other process has. */
   readonly id?: string | undefined;

@@ -13,7 +13,7 @@ import { backgroundClock, clock as systemClock, type Clock } from "./lib/clock.t
 import { ClusterClient, type Answer, type Call } from "./cluster/cluster-client.ts";
 import { repeatable } from "./cluster/repeats.ts";
 import { Campaigns } from "./provider/campaigns.ts";
-import { Stopping, type DrainObserver, type ShutDownOptions } from "./provider/stopping.ts";
+import { noElections, Stopping, type DrainObserver, type ShutDownOptions } from "./provider/stopping.ts";
 import { elect, type ElectionOptions, type Leadership } from "./provider/election.ts";
 import { RegistryError } from "./errors.ts";
 import { addressOf } from "./provider/listening-server.ts";
@@ -25,6 +25,7 @@ import {
   discoverParameters,
   exactInstancePath,
   exactInstancesPath,
+  namedNamespace,
   queryString,
   revisionOf,
 } from "./cluster/paths.ts";
@@ -97,6 +98,8 @@ export interface RegistryEnvironment {
   /** Distinguishes this process from an earlier one with the same id. */
   readonly session?: string;
   readonly signals?: SignalSource;
+  /** Takes the place of the environment variables, which the command line has read itself. */
+  readonly variables?: NodeJS.ProcessEnv;
   readonly drainObserver?: DrainObserver;
   /** Takes the place of HTTP. */
   readonly transport?: Transport;
@@ -125,6 +128,8 @@ const presencesMax = 20;
 export class Registry extends EventEmitter<RegistryEvents> {
   readonly #options: RegistryOptions;
   readonly #servers: readonly string[];
+  /** For calls that name none. Undefined: that of the token. */
+  readonly #namespace: string | undefined;
   readonly #clock: Clock;
   readonly #session: string;
   readonly #transports: readonly Transport[];
@@ -161,14 +166,17 @@ export class Registry extends EventEmitter<RegistryEvents> {
     this.#session = environment.session ?? processSession;
     const random = environment.random ?? Math.random;
     const memory = options.addresses === undefined ? undefined : new MemoryRegistry(options.addresses);
-    const { servers = process.env["ROLLCALL_SERVER"] ?? [] } = options;
+    const { variables = process.env } = environment;
+    const { servers = variables["ROLLCALL_SERVER"] ?? [] } = options;
+    this.#namespace =
+      memory === undefined ? namedNamespace(variables["ROLLCALL_NAMESPACE"] || undefined) : undefined;
     this.#servers = memory === undefined ? serverUrls(servers) : ["http://127.0.0.1"];
     const members = new Members(this.#servers, this.#clock, random);
     const clusterFor = (keepsProcessAlive: boolean): ClusterClient => {
       const {
         tls,
         // A token would win over the certificate that the program has chosen.
-        token = tls?.cert === undefined ? process.env["ROLLCALL_TOKEN"] || undefined : undefined,
+        token = tls?.cert === undefined ? variables["ROLLCALL_TOKEN"] || undefined : undefined,
         clientName = "node",
         timeoutMs = 5_000,
         attemptTimeoutMs = 2_000,
@@ -202,7 +210,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
   async register(declaration: Declaration, options: CallOptions = {}): Promise<Registration> {
     this.#mustBeOpen();
     checkOptions("register", declaration);
-    const { service, namespace, id, server, health, checks, load, ...given } = declaration;
+    const { service, namespace = this.#namespace, id, server, health, checks, load, ...given } = declaration;
     mustBeName(service);
     if (this.#stopping?.isOver === true) this.#campaigns.resume();
     const address = server === undefined ? undefined : await addressOf(server, this.#clock);
@@ -228,8 +236,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
         checks,
         load,
         ownHost: namedHost === undefined ? () => this.#ownHost() : undefined,
-        shutDown: (leaver) =>
-          new Stopping(this.#clock, this.#options, () => [leaver], Promise.resolve()).done,
+        shutDown: (leaver) => new Stopping(this.#clock, this.#options, () => [leaver], noElections).done,
         wrote: (cluster, revision) => this.#wrote(cluster, revision),
         ended: (ended, removal) => {
           this.#ended(this.#registrations, ended);
@@ -270,7 +277,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
     this.#begun(this.#candidacies, parts);
     try {
       return await this.#campaigns.run(this.#untilClosed(options.signal), async (signal) => {
-        const leadership = await elect(parts, election, options, signal);
+        const leadership = await elect(parts, election, this.#inNamespace(options), signal);
         this.#begun(this.#leaderships, leadership);
         return leadership;
       });
@@ -284,7 +291,10 @@ export class Registry extends EventEmitter<RegistryEvents> {
    */
   async discover(service: string, query: DiscoverQuery = {}): Promise<Discovery> {
     mustBeName(service);
-    const response = await this.#read<ServiceList>(exactInstancesPath(query.namespace, service), query);
+    const response = await this.#read<ServiceList>(
+      exactInstancesPath(query.namespace ?? this.#namespace, service),
+      query,
+    );
     return { ...response.body, source: response.source };
   }
 
@@ -293,7 +303,11 @@ export class Registry extends EventEmitter<RegistryEvents> {
    * `not_registered` when there is none.
    */
   async instance(
-    { namespace, service, id }: { namespace?: string | undefined; service: string; id: string },
+    {
+      namespace = this.#namespace,
+      service,
+      id,
+    }: { namespace?: string | undefined; service: string; id: string },
     options: ReadLevel & CallOptions = {},
   ): Promise<Instance & { readonly expiresInMs?: number }> {
     const path = exactInstancePath({ namespace, service, id });
@@ -324,7 +338,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
         ended: () => this.#services.delete(key),
       },
       name,
-      options,
+      this.#inNamespace(options),
     );
     service.on("attempt", (attempt) => this.emit("attempt", service, attempt));
     service.on("ejected", (ejection) => this.emit("ejected", service, ejection));
@@ -339,7 +353,8 @@ export class Registry extends EventEmitter<RegistryEvents> {
     this.#mustBeOpen();
     const signal = this.#untilClosed(query.signal);
     const options = { idleTimeoutMs: this.#options.watchIdleMs ?? 4_500 };
-    for await (const { event } of watch(this.#cluster, { ...query, signal }, options)) yield event;
+    for await (const { event } of watch(this.#cluster, { ...this.#inNamespace(query), signal }, options))
+      yield event;
   }
 
   /**
@@ -359,8 +374,8 @@ export class Registry extends EventEmitter<RegistryEvents> {
   }
 
   /**
-   * Stops what this process provides, without a failed call: it ends leaderships and campaigns, drains the instances,
-   * lets their servers finish the open requests, runs `stop`, and deregisters. It takes `shutdownMs` at most. Calls to
+   * Stops what this process provides, without a failed call: it aborts the signals of its leaderships, drains the
+   * instances, lets their servers finish the open requests, runs `stop`, deregisters, and lets the next leaders begin. It takes `shutdownMs` at most. Calls to
    * other services keep working.
    *
    * A call during a stop joins it, also the stop that a signal has begun. Resolves with whether the registry has confirmed
@@ -391,17 +406,19 @@ export class Registry extends EventEmitter<RegistryEvents> {
   }
 
   /** The process is asked to stop. */
-  readonly #leave = (): Promise<unknown> => this.#stop().done;
+  readonly #leave = (endsProcess = false): Promise<unknown> =>
+    this.#stop({ isWorkUnknown: !endsProcess }).done;
 
   /** The stop that is in progress, or a new one. */
-  #stop(): Stopping {
+  #stop({ isWorkUnknown = false } = {}): Stopping {
     if (this.#stopping?.isOver === false) return this.#stopping;
-    const resigned = Promise.all([
-      this.#campaigns.idle(),
-      ...[...this.#leaderships].map((one) => one.close()),
-    ]);
+    const elections = {
+      idle: this.#campaigns.idle(),
+      leaderships: () => [...this.#leaderships],
+      isWorkUnknown,
+    };
     const leavers = () => this.registrations.map(({ leaver }) => leaver);
-    this.#stopping = new Stopping(this.#clock, this.#options, leavers, resigned, this.#drainObserver);
+    this.#stopping = new Stopping(this.#clock, this.#options, leavers, elections, this.#drainObserver);
     this.#campaigns.suspend(this.#stopping.done);
     return this.#stopping;
   }
@@ -453,6 +470,10 @@ export class Registry extends EventEmitter<RegistryEvents> {
       timeoutMs: query.timeoutMs,
       signal: this.#untilClosed(query.signal),
     });
+  }
+
+  #inNamespace<Options extends { readonly namespace?: string | undefined }>(options: Options): Options {
+    return { ...options, namespace: options.namespace ?? this.#namespace };
   }
 
   #ownHost(): Promise<string> {

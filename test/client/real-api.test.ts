@@ -19,6 +19,23 @@ async function start() {
 
 const web = { service: "web", id: "w1", host: "10.0.0.7", port: 8080 } as const;
 
+test("ROLLCALL_NAMESPACE is the namespace of every call that names none", async () => {
+  const { url, registry: plain } = await start();
+  const variables = { ROLLCALL_SERVER: url, ROLLCALL_NAMESPACE: "staging" };
+  await using registry = new Registry({ deregisterOnExit: false }, { variables });
+  await registry.register(web);
+  await registry.register({ ...web, id: "w2", namespace: "default" });
+  await registry.elect("job");
+  const lists = [
+    await registry.discover("web"),
+    await registry.service("web").ready(),
+    await plain.discover("web"),
+  ];
+  expect(lists.map(({ instances }) => instances.map(({ id }) => id))).toEqual([["w1"], ["w1"], ["w2"]]);
+  expect((await registry.instance({ service: "job:leader", id: "leader" })).namespace).toBe("staging");
+  expect(JSON.stringify((await registry.watch({ services: ["web"] }).next()).value)).toContain('"w1"');
+});
+
 test("a registration is read back as it was declared", async () => {
   const { registry } = await start();
   const declaration = {

@@ -21,7 +21,7 @@ export function openRegistry({ connection }: Context): Registry {
       clientName: "rollcall command",
       deregisterOnExit: false,
     },
-    { drainObserver: drainNotes() },
+    { drainObserver: drainNotes(), variables: {} },
   );
   registry.on("waiting", (registration, error) =>
     note(`${writeInstance(registration)} is not registered yet; trying again ... (${failureInWords(error)})`),

@@ -249,13 +249,16 @@ export async function withLink(
     ignoreSignals();
     stop.abort(new CommandFailure(130, ""));
   });
-  const registry = new Registry({
-    servers,
-    token: token ?? undefined,
-    timeoutMs,
-    clientName: `link ${name}`,
-    deregisterOnExit: false,
-  });
+  const registry = new Registry(
+    {
+      servers,
+      token: token ?? undefined,
+      timeoutMs,
+      clientName: `link ${name}`,
+      deregisterOnExit: false,
+    },
+    { variables: {} },
+  );
   try {
     await work({ name, registry, token, logger: silentLogger }, stop.signal);
   } catch (error) {

@@ -53,6 +53,8 @@ export class Leadership {
   readonly #cluster: string;
   readonly #renewals = new Trouble();
   readonly #over = new AbortController();
+  /** False once the claim is lost or given back. During a stop it outlasts `signal`. */
+  #hasClaim = true;
 
   /** Not for users: `Registry.elect` makes it. */
   constructor(parts: ElectionParts, name: GivenName, claim: Answer<RegisterResponse>) {
@@ -93,9 +95,26 @@ export class Leadership {
 
   /** Lets the next process lead. Never rejects. */
   async close(): Promise<void> {
-    if (this.signal.aborted) return;
+    if (!this.#hasClaim) return;
     this.#end("it was closed");
     await this.#resign().catch(() => {});
+  }
+
+  /** Not for users: the process stops. Its work is told to end, and nobody else is elected while that goes on. */
+  windDown(): void {
+    this.#abort("this process stops");
+    this.#parts.renewer.add(this.#renewable, this.#parts.cluster.clock.now(), 0);
+  }
+
+  /** Not for users: the work may still run. So the next leader waits for `close`, or for the end of the lease. */
+  stopRenewing(): void {
+    this.#parts.renewer.remove(this.#renewable);
+    this.#lease.dropped();
+  }
+
+  /** Not for users: the work has outlasted the stop. So the next leader waits for the end of the lease. */
+  abandon(): void {
+    this.#end("the stop has reached its deadline");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -117,14 +136,18 @@ export class Leadership {
   }
 
   #end(why: string): void {
-    if (this.signal.aborted) return;
-    this.#parts.renewer.remove(this.#renewable);
-    this.#lease.dropped();
+    if (!this.#hasClaim) return;
+    this.#hasClaim = false;
+    this.stopRenewing();
+    this.#abort(why);
+    this.#parts.ended(this);
+  }
+
+  #abort(why: string): void {
     const cause = this.#renewals.error ?? undefined;
     const refusal = isRefusal(cause) ? `, after ${cause.message}` : "";
     const message = `the leadership of ${this.#name.service} is over: ${why}${refusal}`;
     this.#over.abort(new RegistryError("closed", message, { cause }));
-    this.#parts.ended(this);
   }
 }
 

@@ -29,10 +29,13 @@ const echoMs = 1_000;
 /** A process that has nothing left to do ends by itself within this time, with status 0. */
 const endsByItselfMs = 100;
 
+/** `endsProcess`: nobody else handles the signal, so the process ends when everybody has left. */
+type Leave = (endsProcess?: boolean) => Promise<unknown>;
+
 export class Shutdown {
   readonly #source: SignalSource;
   readonly #clock: Clock;
-  readonly #leavers = new Set<() => Promise<unknown>>();
+  readonly #leavers = new Set<Leave>();
   readonly #listeners = new Map<NodeJS.Signals, () => void>();
   #isSignalled = false;
   #isLeaving = false;
@@ -46,7 +49,7 @@ export class Shutdown {
   }
 
   /** @param leave Called at most once, on the first signal. Must not reject, and must end by itself. */
-  add(leave: () => Promise<unknown>): void {
+  add(leave: Leave): void {
     this.#leavers.add(leave);
     if (this.#listeners.size > 0) return;
     for (const signal of signals) {
@@ -58,7 +61,7 @@ export class Shutdown {
     }
   }
 
-  remove(leave: () => Promise<unknown>): void {
+  remove(leave: Leave): void {
     this.#leavers.delete(leave);
     if (this.#leavers.size === 0 && !this.#isSignalled) this.#stopListening();
   }
@@ -76,7 +79,7 @@ export class Shutdown {
     this.#isLeaving = true;
     const leavers = [...this.#leavers];
     this.#leavers.clear();
-    await Promise.all(leavers.map((leave) => leave()));
+    await Promise.all(leavers.map((leave) => leave(isOurs)));
     this.#isLeaving = false;
     const fatal = this.#fatal;
     if (fatal === undefined) return;

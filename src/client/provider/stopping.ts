@@ -4,7 +4,7 @@
  * 1. The instances drain, and wait for their consumers.
  * 2. Their servers finish the open requests.
  * 3. The program does its own step.
- * 4. The instances deregister.
+ * 4. The instances deregister, and the leaderships are given back.
  *
  * `stop-timetable.ts` gives each phase its deadline.
  */
@@ -13,6 +13,7 @@ import { setMaxListeners } from "node:events";
 import type { InstanceName } from "../cluster/paths.ts";
 import { sleep, type Clock } from "../lib/clock.ts";
 import { Deadline, until } from "../lib/waiting.ts";
+import type { Leadership } from "./election.ts";
 import { endKeepAlive, finishRequests, type ListeningServer } from "./listening-server.ts";
 import { clusterWaitMs, Timetable, type ShutdownTimes } from "./stop-timetable.ts";
 
@@ -54,6 +55,21 @@ export interface Leaver {
   close(signal: AbortSignal): Promise<boolean>;
 }
 
+/** The part that a process has in elections. */
+export interface Elections {
+  /** Resolves when no campaign has a request on its way. */
+  readonly idle: Promise<unknown>;
+  readonly leaderships: () => readonly Leadership[];
+  /** The program handles the signal itself. Unless it joins the stop, nothing shows when its work has ended. */
+  readonly isWorkUnknown: boolean;
+}
+
+export const noElections: Elections = {
+  idle: Promise.resolve(),
+  leaderships: () => [],
+  isWorkUnknown: false,
+};
+
 export class Stopping {
   /** Resolves with whether the cluster has confirmed that all instances are gone. Never rejects. */
   readonly done: Promise<boolean>;
@@ -73,20 +89,20 @@ export class Stopping {
    * Begins the stop.
    *
    * @param leavers The instances that are registered now.
-   * @param resigned Resolves when leaderships and campaigns have ended.
    */
   constructor(
     clock: Clock,
     times: ShutdownTimes,
     leavers: () => readonly Leaver[],
-    resigned: Promise<unknown>,
+    elections: Elections,
     observer?: DrainObserver,
   ) {
     this.#observer = observer;
     this.#clock = clock;
     this.#timetable = new Timetable(clock);
     this.#timetable.set(times);
-    this.done = this.#run(leavers, resigned);
+    for (const leadership of elections.leaderships()) leadership.windDown();
+    this.done = this.#run(leavers, elections);
   }
 
   get isOver(): boolean {
@@ -113,14 +129,14 @@ export class Stopping {
     return isGone.status === "fulfilled" && isGone.value;
   }
 
-  async #run(leavers: () => readonly Leaver[], resigned: Promise<unknown>): Promise<boolean> {
+  async #run(leavers: () => readonly Leaver[], elections: Elections): Promise<boolean> {
     // After a signal, the program's own handler runs first, and may join.
     await Promise.resolve();
     // Without a server or a call of the program, nothing would finish the requests that a drain lets in.
     // Such an instance deregisters at once.
     const canDrain = ({ server }: Leaver): boolean => server !== undefined || this.#hasProgramJoined;
     const cannotDrain = leavers().filter((leaver) => !canDrain(leaver));
-    const goneAtOnce = this.#deregister(cannotDrain, resigned);
+    const goneAtOnce = this.#deregister(cannotDrain, elections.idle);
 
     const workFinished = this.#finishWork(leavers().filter(canDrain));
     // If phases 1 to 3 are late, they go on beside phase 4.
@@ -130,9 +146,20 @@ export class Stopping {
 
     // The program may have joined with a step after phase 3.
     await this.#awaitSteps();
+    await this.#endLeaderships(elections);
     this.#isOver = true;
     this.#timetable.cancel();
     return areFirstGone && isRestGone;
+  }
+
+  /** A leadership is given back only if its work has certainly ended. */
+  async #endLeaderships({ leaderships, isWorkUnknown }: Elections): Promise<void> {
+    if (this.#timetable.stopEnds.signal.aborted) for (const one of leaderships()) one.abandon();
+    else if (isWorkUnknown && !this.#hasProgramJoined) for (const one of leaderships()) one.stopRenewing();
+    else if (leaderships().length > 0) {
+      await this.#deregister([], Promise.all(leaderships().map((leadership) => leadership.close())));
+      await this.#awaitSteps();
+    }
   }
 
   /** Phases 1 to 3. */

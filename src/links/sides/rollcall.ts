@@ -43,14 +43,17 @@ const renewalsMax = 1_000;
 const timeouts = { timeoutMs: 15_000, attemptTimeoutMs: 10_000 };
 
 export function regionClient(link: string, { address, tls, secret }: Remote): Registry {
-  return new Registry({
-    servers: httpUrls(address),
-    // Never this cluster's token, which the client would take from the environment.
-    token: async () => (await secret()) ?? undefined,
-    tls,
-    clientName: `link ${link}`,
-    deregisterOnExit: false,
-  });
+  return new Registry(
+    {
+      servers: httpUrls(address),
+      token: async () => (await secret()) ?? undefined,
+      tls,
+      clientName: `link ${link}`,
+      deregisterOnExit: false,
+    },
+    // The token and the namespace in the environment are those of this cluster.
+    { variables: {} },
+  );
 }
 
 export class RollcallSide implements Target<LinkedInstance> {

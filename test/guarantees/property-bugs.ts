@@ -1,0 +1,49 @@
+/** Bugs that the properties of decisions and locks must find. `test/vitest.config.ts` plants the one that PLANTED_MUTANT names. */
+
+import type { Mutant } from "../simulation/mutants/mutant.ts";
+
+export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>)[] = [
+  {
+    name: "a decision waits only for the id of its instance",
+    file: "state/registry/apply/decisions.ts",
+    find: `retainedOverrides.claimPlace(command, now) ??`,
+    replace: ``,
+    unitTest: {
+      file: "guarantees/decisions",
+      only: "new id",
+      error: /a decision has ended without an operator/,
+    },
+  },
+  {
+    name: "a provider's request ends an operator's drain",
+    file: "state/registry/apply/patch.ts",
+    find: `present?.until !== undefined)`,
+    replace: `present?.until === "restart")`,
+    unitTest: {
+      file: "guarantees/decisions",
+      only: "Consul",
+      error: /a decision has ended without an operator/,
+    },
+  },
+  {
+    name: "a deleted lock has no delay",
+    file: "state/keyspace/leases.ts",
+    find: `changes.commit({ isEndOfLease: true });`,
+    replace: `changes.commit();`,
+    unitTest: { file: "guarantees/locks", only: "Consul", error: /two holders/ },
+  },
+  {
+    name: "a leader that is deregistered frees its id at once",
+    file: "state/registry/apply/deregister.ts",
+    find: `return dueAt > state.now &&`,
+    replace: `return dueAt < state.now &&`,
+    unitTest: { file: "provider/leaders", error: /two leaders/ },
+  },
+  {
+    name: "a leader that stops resigns before its work has ended",
+    file: "client/provider/stopping.ts",
+    find: `leadership.windDown();`,
+    replace: `void leadership.close();`,
+    unitTest: { file: "provider/leaders", error: /two leaders/ },
+  },
+];
