@@ -21,7 +21,7 @@ export default defineConfig(({ mode }) => ({
     modulePreload: false,
     // In kB. The manual is above the default of 500, and is loaded on demand.
     chunkSizeWarningLimit: 1_000,
-    target: "es2022",
+    target: "es2025",
     // On a busy machine, the first command of the README would print this warning.
     rolldownOptions: { checks: { bundlerTimings: false } },
   },

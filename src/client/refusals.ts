@@ -14,7 +14,7 @@ export function isRefusal(error: unknown): error is RegistryError {
 /** Besides failures of the registry, a call can only throw what the program's `token` function has caused. */
 export function asRegistryError(error: unknown): RegistryError {
   if (error instanceof RegistryError) return error;
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = Error.isError(error) ? error.message : String(error);
   return new RegistryError("unauthenticated", `the token function has failed: ${reason}`, {
     cause: error ?? reason,
   });

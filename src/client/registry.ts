@@ -520,7 +520,5 @@ function warn(code: string, { service, id }: Registration, what: string, error?:
 const functionIds = new WeakMap<object, string>();
 
 function functionId(policy: object): string {
-  const id = functionIds.get(policy) ?? randomUUID();
-  functionIds.set(policy, id);
-  return id;
+  return functionIds.getOrInsertComputed(policy, () => randomUUID());
 }

@@ -53,10 +53,7 @@ export function* groupInSteps<Item>(
 ): Steps<Map<string, Item[]>> {
   const groups = new Map<string, Item[]>();
   yield* forEachInSteps(items, (item) => {
-    const name = nameOf(item);
-    const group = groups.get(name);
-    if (group === undefined) groups.set(name, [item]);
-    else group.push(item);
+    groups.getOrInsertComputed(nameOf(item), () => []).push(item);
   });
   return groups;
 }

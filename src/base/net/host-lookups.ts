@@ -49,11 +49,7 @@ export class HostLookups {
     const { promise, resolve, reject } = Promise.withResolvers<Addresses>();
     const labels = host.toLowerCase().split(".").filter(Boolean).slice(1).reverse();
     const zones = [this.#root];
-    for (const label of labels) {
-      const { below } = zones.at(-1)!;
-      if (!below.has(label)) below.set(label, new Zone());
-      zones.push(below.get(label)!);
-    }
+    for (const label of labels) zones.push(zones.at(-1)!.below.getOrInsertComputed(label, () => new Zone()));
     const { waiting } = zones.at(-1)!;
     const end = (): void => {
       for (let depth = labels.length; depth > 0; depth -= 1)

@@ -233,5 +233,5 @@ function isConnectionError(error: unknown): boolean {
 function reasonOf(error: unknown): string {
   const { message, code } = causeOf(error);
   // The message is empty if several addresses of a host were tried.
-  return message || code || (error instanceof Error ? error.message : String(error));
+  return message || code || (Error.isError(error) ? error.message : String(error));
 }

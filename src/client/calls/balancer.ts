@@ -102,13 +102,7 @@ export class Balancer {
   /** Replaces the list. Targets that stay keep their statistics. */
   update(instances: readonly Instance[], split: TrafficSplit = []): void {
     this.#split = split;
-    const byUrl = new Map<string, Instance[]>();
-    for (const instance of instances) {
-      const url = urlOf(instance);
-      const others = byUrl.get(url);
-      if (others === undefined) byUrl.set(url, [instance]);
-      else others.push(instance);
-    }
+    const byUrl = Map.groupBy(instances, urlOf);
     const targets = new Map<string, Target>();
     for (const [url, sameAddress] of byUrl) {
       const newest = sameAddress.reduce((a, b) => (isNewer(b, a) ? b : a));

@@ -187,7 +187,7 @@ export class Service extends EventEmitter<ServiceEvents> {
     const cause = this.#updater.lastError;
     const why =
       this.#updater.source === "none"
-        ? `no list after ${timeoutMs} ms; the registry does not answer${cause instanceof Error ? `: ${cause.message}` : ""}`
+        ? `no list after ${timeoutMs} ms; the registry does not answer${Error.isError(cause) ? `: ${cause.message}` : ""}`
         : `${counted(this.#instances.length, "instance")} after ${timeoutMs} ms, waiting for ${min}`;
     throw new RegistryError("timeout", `${this.name}: ${why}`, { retryable: true, cause });
   }

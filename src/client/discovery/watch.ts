@@ -162,6 +162,6 @@ export async function* linesOf(body: AsyncIterable<Buffer>, heard: () => void): 
 function asRegistryError(error: unknown, server: string): RegistryError {
   if (error instanceof RegistryError) return error;
   const code = error instanceof TransportError ? error.kind : "unreachable";
-  const message = error instanceof Error ? error.message : String(error);
+  const message = Error.isError(error) ? error.message : String(error);
   return new RegistryError(code, message, { retryable: true, server, cause: error });
 }

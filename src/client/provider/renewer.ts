@@ -111,9 +111,7 @@ export class Renewer {
       const ttlMs = lease.ttlMs();
       if (due.at > now + ttlMs * companyShareOfTtl) continue;
       this.#waiting.delete(lease);
-      const group = byTtl.get(ttlMs) ?? [];
-      group.push([lease, due.failures]);
-      byTtl.set(ttlMs, group);
+      byTtl.getOrInsert(ttlMs, []).push([lease, due.failures]);
     }
     for (const [ttlMs, group] of byTtl) {
       for (let i = 0; i < group.length; i += renewalsPerRequest) {

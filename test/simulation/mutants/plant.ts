@@ -19,5 +19,5 @@ export function plant(source: string, mutant: Mutant): string {
 
 function pattern(text: string): RegExp {
   const words = text.trim().split(/\s+/);
-  return new RegExp(words.map((word) => word.replaceAll(/[.*+?^${}()|[\]\\]/g, "\\$&")).join("\\s*"), "g");
+  return new RegExp(words.map((word) => RegExp.escape(word)).join("\\s*"), "g");
 }

@@ -121,25 +121,28 @@ export class Census {
     const name = `${joinNames(instance.namespace, instance.service)} ${silence.isOfCheck}`;
     // A member that has just started does not know since when a peer is back. The mark has the earlier leader's answer.
     const unknownSince = wasHeld ? this.#now : silence.heardAt;
-    return once(this.#services, `${name} ${keyOf(silence)} ${unknownSince === this.#now}`, () => {
-      const count = { interrupted: 0, uninterrupted: 0, unknown: 0, firstHeardAt: Infinity };
-      const siblings = (): Provider[] =>
-        this.#view.siblings(instance, silence.isOfCheck).filter(({ speaksFor }) => speaksFor !== "nothing");
-      for (const peer of this.#peersOf(name, siblings)) {
-        const own = this.#silenceOf(peer, silence);
-        const isHeard = this.#isHeard(peer, own, silence);
-        if (own !== null) count.interrupted += 1;
-        // An instance that gets no calls cannot stand in for a silent one.
-        else if (statusOf(peer.instance) === "up") count[isHeard ? "uninterrupted" : "unknown"] += 1;
-        const since = peer.heardSince < 0 ? unknownSince : heardSince(peer, silence);
-        if (isHeard) count.firstHeardAt = Math.min(count.firstHeardAt, since);
-      }
-      return count;
-    });
+    return this.#services.getOrInsertComputed(
+      `${name} ${keyOf(silence)} ${unknownSince === this.#now}`,
+      () => {
+        const count = { interrupted: 0, uninterrupted: 0, unknown: 0, firstHeardAt: Infinity };
+        const siblings = (): Provider[] =>
+          this.#view.siblings(instance, silence.isOfCheck).filter(({ speaksFor }) => speaksFor !== "nothing");
+        for (const peer of this.#peersOf(name, siblings)) {
+          const own = this.#silenceOf(peer, silence);
+          const isHeard = this.#isHeard(peer, own, silence);
+          if (own !== null) count.interrupted += 1;
+          // An instance that gets no calls cannot stand in for a silent one.
+          else if (statusOf(peer.instance) === "up") count[isHeard ? "uninterrupted" : "unknown"] += 1;
+          const since = peer.heardSince < 0 ? unknownSince : heardSince(peer, silence);
+          if (isHeard) count.firstHeardAt = Math.min(count.firstHeardAt, since);
+        }
+        return count;
+      },
+    );
   }
 
   ofNamespace(namespace: string, silence: Silence): NamespaceCount {
-    return once(this.#namespaces, `${namespace} ${keyOf(silence)}`, () => {
+    return this.#namespaces.getOrInsertComputed(`${namespace} ${keyOf(silence)}`, () => {
       const peers = this.#sampleOf(namespace, silence.isOfCheck).map(
         (peer) => [peer, this.#silenceOf(peer, silence)] as const,
       );
@@ -173,7 +176,7 @@ export class Census {
 
   /** The machines of all namespaces. `withReturned`: whether a peer that is back still counts as silent. */
   ofCluster(silence: Silence, withReturned: boolean): Pick<NamespaceCount, "all" | "connected"> {
-    return once(this.#clusters, `${keyOf(silence)} ${withReturned}`, () => {
+    return this.#clusters.getOrInsertComputed(`${keyOf(silence)} ${withReturned}`, () => {
       const [all, connected] = [new Machines(), new Machines()];
       for (const peer of this.#sampleOf(null, silence.isOfCheck)) {
         const own = this.#silenceOf(peer, silence);
@@ -195,7 +198,7 @@ export class Census {
   }
 
   #nextReturnIn(namespace: string | null, { member, since, lastAt }: TroubleSpan): number {
-    return once(this.#returns, `${namespace ?? ""} ${member} ${lastAt}`, () => {
+    return this.#returns.getOrInsertComputed(`${namespace ?? ""} ${member} ${lastAt}`, () => {
       const returns = this.#sampleOf(namespace, false).flatMap(({ isConnection, lastSilence }) =>
         isConnection && lastSilence?.member === member && lastSilence.heardAt <= lastAt
           ? lastSilence.endedAt
@@ -230,7 +233,7 @@ export class Census {
 
   #peersOf(name: string, find: () => readonly Provider[]): readonly Provider[] {
     const isRead = this.#peers.has(name);
-    const peers = once(this.#peers, name, find);
+    const peers = this.#peers.getOrInsertComputed(name, find);
     this.work += (isRead ? 1 : 4) * peers.length;
     return peers;
   }
@@ -271,10 +274,4 @@ function areTogether(left: Silence, right: Silence): boolean {
 /** Providers that fell silent within the same second share a count. */
 function keyOf({ heardAt, missedAt, isClosed, isOfCheck }: Silence): string {
   return `${Math.floor(heardAt / 1_000)} ${Math.floor(missedAt / 1_000)} ${isClosed} ${isOfCheck}`;
-}
-
-export function once<Value>(known: Map<string, Value>, key: string, find: () => Value): Value {
-  let value = known.get(key);
-  if (value === undefined) known.set(key, (value = find()));
-  return value;
 }

@@ -5,7 +5,6 @@ import type { Decisions, End } from "../../../state/machine/commands.ts";
 import type { ExpiryView, Overdue, Provider } from "../../../state/machine/expiry-view.ts";
 import type { TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
 import { ownHold, type Hold, type Instance } from "../../../state/registry/model.ts";
-import { once } from "./census.ts";
 import { Evidence, type Case } from "./evidence.ts";
 import { longestMs } from "./hold-times.ts";
 import { newMarks, type Kept } from "./marks.ts";
@@ -90,7 +89,7 @@ class Evaluator {
     const { namespace } = provider.instance;
     const awaitedMs = (): number =>
       this.#breaks?.awaitedMs(namespace, this.#view.instancesIn(namespace)) ?? 0;
-    return this.#now < wait.heardAt + once(this.#awaitedMs, namespace, awaitedMs);
+    return this.#now < wait.heardAt + this.#awaitedMs.getOrInsertComputed(namespace, awaitedMs);
   }
 
   /** Null while the deadline is held. */

@@ -5,7 +5,6 @@ import type { ExpiryView, Provider } from "../../../state/machine/expiry-view.ts
 import type { Silence } from "../../../state/registry/data/holds.ts";
 import { isSameService, type Instance } from "../../../state/registry/model.ts";
 import { addressOf } from "../../../state/registry/silence.ts";
-import { once } from "./census.ts";
 
 export class Newcomers {
   readonly #view: ExpiryView;
@@ -52,7 +51,7 @@ export class Newcomers {
       const isNewer = incarnation > instance.incarnation && other.heardSince >= silence.heardAt;
       if (!isNewer || other.heardAt <= silence.missedAt) return false;
       if (isSameService(other.instance, instance)) return true;
-      const siblings = once(this.#siblings, joinNames(namespace, service), () =>
+      const siblings = this.#siblings.getOrInsertComputed(joinNames(namespace, service), () =>
         byAddress(this.#view.siblings(other.instance, false)),
       );
       const wasThere = siblings.get(address)!.some((one) => one.instance.incarnation < incarnation);

@@ -77,14 +77,12 @@ export async function saveBackup(
 }
 
 async function write(parts: AsyncIterable<Uint8Array>, path: string): Promise<void> {
-  const file = await create(path);
+  await using file = await create(path);
   try {
     for await (const part of parts) await file.appendFile(part);
     await file.sync();
   } catch (error) {
     throw brokeOff(error);
-  } finally {
-    await file.close();
   }
 }
 

@@ -2,7 +2,7 @@
  * Reads a data folder without changing it, for the tools: what is in it, and what a member would start with.
  */
 
-import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
+import { cp, mkdtempDisposable, readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { labelIn } from "../../../state/machine/batch-label.ts";
@@ -98,17 +98,13 @@ async function readCopyOfSnapshot(dir: string): Promise<SnapshotSearch> {
 }
 
 async function readCopyIn(place: string, dir: string): Promise<SnapshotSearch> {
-  const copy = await mkdtemp(join(place, "rollcall-inspect-"));
-  try {
-    for (const number of new LevelStores(dir).list())
-      await cp(join(dir, `state.${number}`), join(copy, `state.${number}`), { recursive: true });
-    const search = await promiseOf(findSnapshot(new LevelStores(copy)));
-    const store = search.snapshot?.store;
-    if (store !== undefined) await new Promise((closed) => store.close(closed));
-    return search;
-  } finally {
-    await rm(copy, { recursive: true, force: true });
-  }
+  await using copy = await mkdtempDisposable(join(place, "rollcall-inspect-"));
+  for (const number of new LevelStores(dir).list())
+    await cp(join(dir, `state.${number}`), join(copy.path, `state.${number}`), { recursive: true });
+  const search = await promiseOf(findSnapshot(new LevelStores(copy.path)));
+  const store = search.snapshot?.store;
+  if (store !== undefined) await new Promise((closed) => store.close(closed));
+  return search;
 }
 
 /**

@@ -50,13 +50,9 @@ export class NodeDiskVolume implements DiskVolume {
     // Somebody may have deleted it.
     if (this.#isReserved && (await fs.promises.stat(this.#path).catch(() => null)) !== null) return;
     this.#isReserved = true;
-    const file = await fs.promises.open(this.#path, "w", 0o600);
-    try {
-      for (let left = this.#reserveBytes; left > 0 && this.#isReserved; left -= stepBytes)
-        await file.appendFile(randomBytes(Math.min(stepBytes, left)));
-    } finally {
-      await file.close();
-    }
+    await using file = await fs.promises.open(this.#path, "w", 0o600);
+    for (let left = this.#reserveBytes; left > 0 && this.#isReserved; left -= stepBytes)
+      await file.appendFile(randomBytes(Math.min(stepBytes, left)));
   }
 }
 

@@ -8,12 +8,8 @@ import { dirname, resolve } from "node:path";
 import { StorageRefusal } from "../refusal.ts";
 
 export async function syncPath(path: string): Promise<void> {
-  const handle = await fs.open(path, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await using handle = await fs.open(path, "r");
+  await handle.sync();
 }
 
 /**

@@ -109,15 +109,12 @@ export function nameText(name: string): string {
   return Buffer.from(name, "latin1").toString();
 }
 
-/** TypeScript does not know it yet. */
-const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
-
 /** As JSON. The flags have more digits than a number can hold. */
 export function entryJson(entry: Entry) {
   return {
     LockIndex: entry.lockIndex,
     Key: nameText(entry.name),
-    Flags: rawJSON(String(entry.flags)),
+    Flags: JSON.rawJSON(String(entry.flags)),
     Value: entry.value.length === 0 ? null : Buffer.from(entry.value).toString("base64"),
     ...(entry.session !== "" && { Session: entry.session }),
     CreateIndex: toIndex(entry.createRevision),
