@@ -114,6 +114,11 @@ export const provedElsewhere: Readonly<Record<string, string>> = {
     "real-clusters/restores/one-cluster.test.ts",
   ),
   ...each(["restore", "recover"], ["--skip-entry"], "real-clusters/restores/disaster.test.ts"),
+  ...each(
+    ["restore", "recover"],
+    ["--keep-tokens", "--tokens-from"],
+    "real-clusters/restores/tokens.test.ts",
+  ),
   "restore ... --i-accept-data-loss": "real-clusters/restores/disaster.test.ts",
   ...each(["links reverse"], ["--direction", "--partial"], "links/handover.test.ts"),
   "tokens ... --cluster": "cli/grammar.test.ts",

@@ -157,14 +157,6 @@ export function registersAgain(instance: InstanceJson): string | null {
   return `Its lease was renewed ${timeInWords(sinceRenewalMs)} ago. If its process still runs, it registers again within ${timeInWords(ttlMs / 3)}.`;
 }
 
-/**
- * Whether a drain of many instances includes this one. One that is down by its checks may come back at any time. One
- * that its program or an override keeps out is only awaited, because the later undrain could not restore its status.
- */
-export function isDrainable({ status, statusReason, override }: InstanceJson): boolean {
-  return status === "down" ? statusReason !== undefined : override?.status !== "draining";
-}
-
 /** Whether the members renew the lease themselves. */
 export function isPermanent({ metadata }: Pick<InstanceJson, "metadata">): boolean {
   const [key, value] = permanentMark;

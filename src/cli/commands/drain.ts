@@ -1,18 +1,16 @@
 import type { Json } from "../../api/types.ts";
 import { problemsOf, type Survey } from "../../api/diagnosis/cluster.ts";
 import { isUnfinished, pollingGaps } from "../../api/diagnosis/polling.ts";
-import { isDrainable } from "../../api/diagnosis/service.ts";
 import { connectionRefused } from "../../base/lib/connection-failure.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/cluster/paths.ts";
 import { duration } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addInstanceArguments, namedInstance } from "../instances/instance-arguments.ts";
-import { changeEach } from "../instances/many.ts";
 import { note } from "../output/output.ts";
 import { PollWaiter, serviceTitle } from "../instances/polls.ts";
 import { existingInstance, overrideWins } from "../requests/registry.ts";
@@ -34,6 +32,7 @@ const subscribersMsMax = 60_000;
 
 interface Options extends SelectionOptions {
   readonly reason?: string;
+  readonly until?: string;
   readonly wait?: number;
 }
 
@@ -43,6 +42,9 @@ type Drained = Omit<Json<"drained">, "polling"> & { polling?: Json<"drained">["p
 export function define(command: Command): void {
   addInstanceArguments(command)
     .option("--reason <text>", "recorded in the history")
+    .addOption(
+      new Option("--until <end>", "when the drain ends (default: undrain)").choices(["undrain", "restart"]),
+    )
     .option(
       "--wait <time>",
       "how long to wait until all consumers of the service know (default: 5s for subscribers, 1m for consumers that poll)",
@@ -66,27 +68,12 @@ export function define(command: Command): void {
         return changeSelected(context, [first, second], options, {
           done: "drained",
           takesOut: true,
-          concerns: isDrainable,
+          concerns: () => true,
           make,
-          settle: async (others) => {
-            // Only the response to a drain says that the subscribers know.
-            const propagated = drains.size > 0;
-            const outcomes = await changeEach(others, (one) =>
-              context.api.get<Json<"polling">>(`${instancePath(one)}/drain`),
-            );
-            // For the others, the failure says why nothing is known, or the instance has left.
-            for (const { item, result } of outcomes.filter(({ failure }) => failure === undefined))
-              drains.set(item, { revision: item.instance.revision, propagated, polling: result });
-            return {
-              // An instance may have left meanwhile.
-              failures: outcomes
-                .flatMap(({ failure }) => failure ?? [])
-                .filter(({ exitCode }) => exitCode !== exitCodes.notFound),
-              missing: await missing(),
-              isKnownToAll:
-                outcomes.every(({ result }) => result) && [...drains.values()].every(isKnownToAll),
-            };
-          },
+          settle: async () => ({
+            missing: await missing(),
+            isKnownToAll: drains.size > 0 && drains.values().every(isKnownToAll),
+          }),
         });
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };
       const drained = await make(name);
@@ -112,7 +99,7 @@ async function drain({ api }: Context, name: InstanceName, options: Options): Pr
   return api.write<Drained>(
     "POST",
     `${instancePath(name)}/drain`,
-    { reason: options.reason, waitMs },
+    { reason: options.reason, until: options.until, waitMs },
     { waitMs },
   );
 }
@@ -179,8 +166,9 @@ const help = `
 The command waits until all subscribers know, and until each consumer that polls has read again. If it says that all
 consumers know, you can stop the process. Otherwise it names those that may not know. The exit status is 1 if the time
 ran out while one of them was still expected to read, or if a member cannot tell who its consumers are.
-The drain outlasts reconnects. It ends with undrain, when the process deregisters, or when the provider sets its status
-explicitly. To keep an instance out of service whatever its provider does, use override.
-  ${rollcall} drain web/a1 --reason "deploy 7"
+Only undrain ends the drain, even if the program restarts with a new id. For a deployment, add --until restart: that drain
+also ends with the process.
+  ${rollcall} drain web/a1 --reason "bad disk"
+  ${rollcall} drain web/a1 --until restart
   ${rollcall} drain web --version v2
   ${rollcall} drain --host 10.0.0.7 --all-namespaces`;

@@ -29,7 +29,8 @@ export function define(command: Command): void {
       const response = await undrain(context, name);
       const written = writeInstance(name);
       const { status, statusReason } = response.instance;
-      const state = status === "up" ? "up" : `no longer drained, but ${status}: ${statusReason}`;
+      const state =
+        status === "up" ? "up" : `no longer drained, but ${status}: ${statusReason ?? "its program says so"}`;
       context.printDone(`${written} is ${state} (revision ${response.revision}).`, response, [written]);
     },
   );

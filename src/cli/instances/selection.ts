@@ -49,13 +49,11 @@ export interface Change<Result extends object> {
   readonly takesOut: boolean;
   /** Rejects with a CommandFailure. */
   readonly make: (target: Target) => Promise<Result>;
-  /** Waits until the change is in effect, also for `others`, which match and were not changed. It may update the results. */
-  readonly settle?: (others: readonly Target[]) => Promise<Settled>;
+  /** Waits until the change is in effect. It may update the results. */
+  readonly settle?: () => Promise<Settled>;
 }
 
 interface Settled {
-  /** Why the command could not find out. */
-  readonly failures: readonly CommandFailure[];
   /** What is still missing, in sentences. Such a command has not worked. */
   readonly missing: readonly string[];
   readonly isKnownToAll: boolean;
@@ -138,7 +136,7 @@ export async function changeSelected<Result extends object>(
   }
 
   const outcomes = await changeEach(targets, change.make);
-  const settled = await change.settle?.(selected.filter(({ instance }) => !change.concerns(instance)));
+  const settled = await change.settle?.();
   const results = outcomes.map(({ item: { namespace, service, id }, result, failure }) => {
     const name = { namespace, service, id };
     return failure === undefined
@@ -154,7 +152,6 @@ export async function changeSelected<Result extends object>(
   context.printDone(sentence, { results }, names);
   mustHaveWorked([
     ...outcomes.flatMap(({ failure }) => failure ?? []),
-    ...(settled?.failures ?? []),
     ...(settled?.missing ?? []).map((text) => new CommandFailure(exitCodes.failed, text)),
   ]);
   if (settled?.isKnownToAll === true) note("All consumers know.");

@@ -6,7 +6,7 @@
 import type { InstanceJson, Json } from "../../api/types.ts";
 import { instancePath, servicePath } from "../../client/cluster/paths.ts";
 import type { AccessRight } from "../../base/lib/access-token.ts";
-import { isDrainable, registersAgain, remarkOn } from "../../api/diagnosis/service.ts";
+import { registersAgain, remarkOn } from "../../api/diagnosis/service.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { releasedMax } from "../../base/lib/hold-causes.ts";
 import { counted } from "../../base/lib/in-words.ts";
@@ -43,8 +43,6 @@ export interface Action {
   readonly fault?: (input: Input) => string | null;
   /** Asked when the page has seen the changes. A sentence for each thing that the action has not achieved. */
   readonly shortfalls?: (responses: readonly ApiResponse[]) => readonly string[];
-  /** Only for a drain: the instances that it leaves as they are. It waits for their consumers too. */
-  readonly awaits?: readonly InstanceJson[];
 }
 
 export type ApiResponse = Partial<Json<"drained"> & Json<"changedInstance"> & Json<"released">>;
@@ -266,32 +264,23 @@ function drainActions(
   const flags = [...selection, ...(isImplied ? [] : ["-n", namespace])];
   const isDraining = ({ status }: InstanceJson): boolean => status === "draining";
   const shown = present();
-  const [toDrain, toUndrain] = [shown.filter(isDrainable), shown.filter(isDraining)];
-  // An override decides, so a request would change only the hidden status below it.
-  const isFree = ({ override }: InstanceJson): boolean => override?.status === undefined;
-  const isOpen = (one: InstanceJson): boolean => isDrainable(one) && !isDraining(one);
+  const toUndrain = shown.filter(isDraining);
+  const isOpen = (one: InstanceJson): boolean => !isDraining(one) && one.override?.status !== "down";
   const drainAll: Action = {
     title: "Drain",
-    meaning: `Clients send no new requests to ${counted(toDrain.length, "instance")}, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop these instances. They stay drained after a restart, until you undrain them.`,
+    meaning: `Clients send no new requests to ${counted(shown.length, "instance")}, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop these instances. They stay drained after a restart, until you undrain them.`,
     fields: ["reason"],
     right: "write",
-    calls: ({ reason }) => toDrain.filter(isFree).map((one) => drainCall(one, reason)),
+    calls: ({ reason }) => shown.map((one) => drainCall(one, reason)),
     command: ({ reason }) => ["drain", ...flags, ...reasonOf(reason)],
     shortfalls: () => present().filter(isOpen).map(stillInWords),
-    awaits: shown.filter((one) => !isDrainable(one)),
   };
   const undrainAll: Action = {
     title: "Undrain",
     meaning: `The drain ends for ${counted(toUndrain.length, "instance")}. Clients find those whose checks pass.`,
     fields: [],
     right: "write",
-    // Meanwhile a program may have declared another status, which the request would replace.
-    calls: () => {
-      const named = new Set(toUndrain.map(instancePath));
-      return present()
-        .filter((one) => named.has(instancePath(one)) && isDraining(one) && isFree(one))
-        .map(undrainCall);
-    },
+    calls: () => toUndrain.map(undrainCall),
     command: () => ["undrain", ...flags],
     shortfalls: () => present().filter(isDraining).map(stillInWords),
   };

@@ -3,7 +3,6 @@
 import { isUnfinished, pollingGaps, pollingProgress } from "../../api/diagnosis/polling.ts";
 import type { Json } from "../../api/types.ts";
 import { awaitPolls } from "../../client/provider/await-polls.ts";
-import { instancePath } from "../../client/cluster/paths.ts";
 import { inParallel } from "../../client/lib/in-parallel.ts";
 import type { Action, ApiRequest, ApiResponse, Input } from "./actions.ts";
 import { ApiError, ask } from "../api.ts";
@@ -78,17 +77,13 @@ export async function runAction(
   // A consumer that has read the last drain of a service knows the earlier ones too.
   const inOrder = replies.toSorted((left, right) => (left.revision ?? 0) - (right.revision ?? 0));
   const lastDrains = new Map(inOrder.map((reply) => [reply.call.drains, reply]));
-  const awaited = [...lastDrains.values()].map(({ call, polling }) => ({
-    path: call.path,
-    service: call.drains,
-    first: polling,
-  }));
-  for (const instance of action.awaits ?? []) {
-    const path = `${instancePath(instance)}/drain`;
-    const first = await ask<Json<"polling">>(path).catch(() => undefined);
-    awaited.push({ path, service: instance.service, first });
-  }
-  for (const { path, service, first } of awaited) {
+  for (const [
+    service,
+    {
+      call: { path },
+      polling: first,
+    },
+  ] of lastDrains) {
     if (service === undefined) continue;
     let polling = first;
     if (first !== undefined)

@@ -69,7 +69,7 @@ test("an instance has the actions that would change something", () => {
   ]);
 });
 
-test("a machine's drain includes an instance that fails its check, and reports one that an override keeps up", () => {
+test("a machine's drain includes the instances that are down, because they may come back, and reports one that an override keeps up", () => {
   let instances = [
     instance("pay", "up"),
     instance("pay", "failing", { status: "down", statusReason: 'HTTP check "http" failed' }),
@@ -80,10 +80,12 @@ test("a machine's drain includes an instance that fails its check, and reports o
   const [drain, undrain] = machineActions({ namespace: "team-a", host: "10.0.0.7" }, () => instances);
   const idsOf = (action: typeof drain) =>
     action?.calls(input).map(({ path }) => /instances\/([^/]+)/.exec(path)?.[1]);
-  expect([idsOf(drain), idsOf(undrain)]).toEqual([["up", "failing", "draining"], ["draining"]]);
-  expect(drain?.awaits?.map(({ id }) => id)).toEqual(["declared-down"]);
+  expect([idsOf(drain), idsOf(undrain)]).toEqual([
+    ["up", "failing", "declared-down", "draining", "kept"],
+    ["draining"],
+  ]);
   expect(undrain?.command(input)).toEqual(["undrain", "--host", "10.0.0.7", "-n", "team-a"]);
-  instances = instances.slice(2);
+  instances = instances.slice(3);
   expect(drain?.shortfalls?.([])).toEqual([
     "web/kept is still up: overridden by an operator: sale (status was starting).",
   ]);
