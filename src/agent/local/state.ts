@@ -231,7 +231,7 @@ export class LocalState implements LocalView, CheckOwner {
     if (replaced !== undefined) this.#dropCheck(replaced);
     const check = new Check(defined, source, this.#runner, this);
     this.#checks.set(ID, check);
-    this.#checksByService.set(ServiceID, (this.#checksByService.get(ServiceID) ?? new Set()).add(check));
+    this.#checksByService.getOrInsertComputed(ServiceID, () => new Set()).add(check);
   }
 
   /** The present check that keeps its result under this definition. */

@@ -183,7 +183,7 @@ export function withServices(
         const namespace =
           isOfNamespace(hold.cause) && hold.namespaces !== undefined ? service.namespace : undefined;
         const title = namespace === undefined ? titleOf(service) : service.name;
-        affected.set(namespace, (affected.get(namespace) ?? new Set<string>()).add(title));
+        affected.getOrInsertComputed(namespace, () => new Set()).add(title);
       }
     }
   const withAffected = (one: Verdict): Verdict => {

@@ -40,8 +40,9 @@ export class HostLookups {
 
   /** IPv4 first. Rejects with the error of `dns.lookup`, or with EAI_AGAIN after `lookupWaitMsMax` in the queue. */
   addressesOf(host: string): Promise<Addresses> {
-    const asked = this.#asked.get(host) ?? this.#lookUp(host).finally(() => this.#asked.delete(host));
-    this.#asked.set(host, asked);
+    const asked = this.#asked.getOrInsertComputed(host, () =>
+      this.#lookUp(host).finally(() => this.#asked.delete(host)),
+    );
     return asked;
   }
 

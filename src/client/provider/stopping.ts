@@ -218,8 +218,9 @@ export class Stopping {
   /** Runs `stop` in phase 3, or at once if that has begun. Settles as `stop` does, or resolves at the end of the stop. */
   #addStep(stop: ShutDownOptions["stop"]): Promise<unknown> {
     const { signal } = this.#timetable.stopEnds;
-    const step = this.#steps.get(stop) ?? this.#requestsFinished.promise.then(() => stop?.(signal));
-    this.#steps.set(stop, step);
+    const step = this.#steps.getOrInsertComputed(stop, () =>
+      this.#requestsFinished.promise.then(() => stop?.(signal)),
+    );
     return until(signal, step);
   }
 

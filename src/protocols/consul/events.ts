@@ -145,8 +145,10 @@ const decoded = new WeakMap<Key, readonly Event[]>();
 
 function eventsIn(stored: Key | null): readonly Event[] {
   if (stored === null) return [];
-  const events = decoded.get(stored) ?? parseStored(Buffer.from(stored.value).toString(), storedEvents) ?? [];
-  decoded.set(stored, events);
+  const events = decoded.getOrInsertComputed(
+    stored,
+    () => parseStored(Buffer.from(stored.value).toString(), storedEvents) ?? [],
+  );
   return events;
 }
 

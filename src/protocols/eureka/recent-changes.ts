@@ -113,7 +113,7 @@ function* livingAt(registry: MachineView, namespace: string, removed: Iterable<I
   const hosts = new Set<string>();
   yield* forEachInSteps(removed, (instance) => {
     const { service, declared } = instance;
-    addresses.set(service, (addresses.get(service) ?? new Set<string>()).add(addressOf(instance)));
+    addresses.getOrInsertComputed(service, () => new Set()).add(addressOf(instance));
     hosts.add(declared.host);
   });
   const living: Instance[] = [];

@@ -170,8 +170,7 @@ export class Assignment {
 
   encodeFor(callerZone: string): Promise<void> {
     const zone = this.#groupOf(callerZone);
-    const encoding = this.#encodings.get(zone) ?? ownWorkInTurns(this.#encode(zone));
-    this.#encodings.set(zone, encoding);
+    const encoding = this.#encodings.getOrInsertComputed(zone, () => ownWorkInTurns(this.#encode(zone)));
     return encoding;
   }
 
@@ -206,8 +205,9 @@ export class Assignment {
     if (this.#version !== version) this.#responses.clear();
     this.#version = version;
     const zone = this.#groupOf(callerZone);
-    const response = this.#responses.get(zone) ?? encoder.encode("endpoints", [this.resourceFor(zone)]);
-    this.#responses.set(zone, response);
+    const response = this.#responses.getOrInsertComputed(zone, () =>
+      encoder.encode("endpoints", [this.resourceFor(zone)]),
+    );
     return response;
   }
 

@@ -28,7 +28,7 @@ export class ConfigurationListeners {
 
   add(listener: Listener): void {
     const { subject } = listener;
-    this.#bySubject.set(subject, (this.#bySubject.get(subject) ?? new Set<Listener>()).add(listener));
+    this.#bySubject.getOrInsertComputed(subject, () => new Set()).add(listener);
   }
 
   delete(listener: Listener): void {

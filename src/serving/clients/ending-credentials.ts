@@ -50,8 +50,9 @@ export class EndingCredentials {
     // A replacement counts for twice as long, because its first use is compared with the last use of an ending credential.
     for (const { identity, ...use } of this.#clients.showings(2 * showingWindowMs)) {
       const credential = identity.shown ?? identity.token;
-      const found = classified.get(credential) ?? this.#classify(identity, use.address, rotatingTokens);
-      classified.set(credential, found);
+      const found = classified.getOrInsertComputed(credential, () =>
+        this.#classify(identity, use.address, rotatingTokens),
+      );
       const isRecent = use.isConnected || use.idleMs < showingWindowMs;
       if (found.kind === "ending" && isRecent)
         endingUses.push({ ...use, token: found.token, ending: found.ending });

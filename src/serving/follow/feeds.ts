@@ -49,8 +49,10 @@ export class Feeds<Value> {
     if (!isOfAll) caller.must("see", serviceResource(topic));
     const key = joinNames(topic.namespace, topic.service, topic.variant, isOfAll ? caller.rights.scope : "");
     const reader = isOfAll ? caller : caller.core.own;
-    const feed = this.#byKey.get(key) ?? new Feed(reader, topic, () => this.#byKey.delete(key));
-    this.#byKey.set(key, feed);
+    const feed = this.#byKey.getOrInsertComputed(
+      key,
+      () => new Feed(reader, topic, () => this.#byKey.delete(key)),
+    );
     const { namespace, service } = topic;
     feed.add(subscriber, isOfAll ? null : caller.core.clients.subscribes(caller, { namespace, service }));
     return feed;

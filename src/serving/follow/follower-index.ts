@@ -62,9 +62,8 @@ class ByPrefix<Value> {
 
   add(whole: string, value: Value): void {
     const prefix = whole.slice(0, prefixLengthMax);
-    const ofLength = this.#values.get(prefix.length) ?? new Map<string, Set<Value>>();
-    this.#values.set(prefix.length, ofLength);
-    ofLength.set(prefix, (ofLength.get(prefix) ?? new Set()).add(value));
+    const ofLength = this.#values.getOrInsertComputed(prefix.length, () => new Map<string, Set<Value>>());
+    ofLength.getOrInsertComputed(prefix, () => new Set()).add(value);
   }
 
   delete(whole: string, value: Value): void {

@@ -132,8 +132,7 @@ export class LoginExchange {
   }
 
   async #waitFor<Result>(issuer: Issuer, kind: keyof Waiting, ask: () => Promise<Result>): Promise<Result> {
-    const waiting = this.#waiting.get(issuer) ?? { logins: 0, "sign-ins": 0 };
-    this.#waiting.set(issuer, waiting);
+    const waiting = this.#waiting.getOrInsertComputed(issuer, () => ({ logins: 0, "sign-ins": 0 }));
     if (waiting[kind] >= this.#waitingMax[kind])
       throw new RollcallError(
         "overloaded",

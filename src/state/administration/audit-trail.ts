@@ -121,8 +121,7 @@ export class AuditTrail {
 
   #poolOf({ action }: Action): Pool {
     const name = action === "key.delete" ? action : kindOfAction[action];
-    const pool = this.#pools.get(name) ?? { size: 0, byToken: new Map() };
-    this.#pools.set(name, pool);
+    const pool = this.#pools.getOrInsertComputed(name, () => ({ size: 0, byToken: new Map() }));
     return pool;
   }
 }

@@ -129,7 +129,7 @@ export class Keyspace {
     this.#leases.set(lease.lease.id, lease);
     this.#usage.addToPool("leases", lease.owner, 1, bytesOfLease(lease.lease));
     const root = rootOf(lease);
-    this.#leasesByRoot.set(root, (this.#leasesByRoot.get(root) ?? new Set()).add(lease));
+    this.#leasesByRoot.getOrInsertComputed(root, () => new Set()).add(lease);
   }
 
   #index(key: StoredKey): void {

@@ -31,8 +31,7 @@ export class SequenceNumbers {
 
   /** The name with its number, which is at least `version`, the counter's. */
   take(name: string, counter: string, version: number): string {
-    const number = this.#taken.get(counter) ?? this.#firstFree(name, version);
-    this.#taken.set(counter, number);
+    const number = this.#taken.getOrInsertComputed(counter, () => this.#firstFree(name, version));
     return withNumber(name, number);
   }
 

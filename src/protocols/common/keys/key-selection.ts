@@ -45,8 +45,7 @@ function changesWithin(
     if (range.end === undefined) return changes;
     return changes.filter(({ after }) => after === null || !isDrained(registry, after));
   }
-  const deleted = deletedByRound.get(round) ?? new DeletedKeys(round);
-  deletedByRound.set(round, deleted);
+  const deleted = deletedByRound.getOrInsertComputed(round, () => new DeletedKeys(round));
   // A real key that was deleted has an event of its own.
   const changes = changesForConsumers(registry, range, event, deleted.environmentOf);
   return changes.filter((change) => !deleted.has(nameOf(change)));

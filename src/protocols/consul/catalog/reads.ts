@@ -197,8 +197,7 @@ export function services(call: ConsulCall): Promise<HttpResponse> {
     const tagsByService = new Map<string, Set<string>>(hasServers ? [["consul", new Set()]] : []);
     yield* forEachInSteps(instancesIn(caller.view, namespace), (instance) => {
       if (!isKept(instance)) return;
-      const tags = tagsByService.get(instance.service) ?? new Set();
-      tagsByService.set(instance.service, tags);
+      const tags = tagsByService.getOrInsertComputed(instance.service, () => new Set());
       for (const tag of tagsOf(instance)) tags.add(tag);
     });
     yield* jsonText(new JsonPairs(tagsByService.entries().map(([name, tags]) => [name, [...tags]] as const)));

@@ -116,7 +116,7 @@ export class Directory {
     const { login } = factsOf(instance);
     if (login !== undefined) this.#byLogin.add(login, instance);
     const node = factsOf(instance).node.toLowerCase();
-    this.#byNode.set(node, (this.#byNode.get(node) ?? new Set()).add(instance));
+    this.#byNode.getOrInsertComputed(node, () => new Set()).add(instance);
   }
 
   #delete(known: Instance): void {

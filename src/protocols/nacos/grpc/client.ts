@@ -115,8 +115,10 @@ export class Client implements PresentClient {
     const place = registryPlace(at);
     const key = joinNames(place.namespace, place.service);
     this.#admit(caller, key, this.#provided);
-    const provided = this.#provided.get(key) ?? new ProvidedService(this.#core, place, this.#session);
-    this.#provided.set(key, provided);
+    const provided = this.#provided.getOrInsertComputed(
+      key,
+      () => new ProvidedService(this.#core, place, this.#session),
+    );
     try {
       await provided.replace(caller, declared);
     } finally {

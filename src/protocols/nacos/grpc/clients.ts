@@ -32,8 +32,7 @@ export class Clients {
   }
 
   async #setUp(connection: Socket): Promise<void> {
-    const awaited = this.#awaited.get(connection) ?? Promise.withResolvers<void>();
-    this.#awaited.set(connection, awaited);
+    const awaited = this.#awaited.getOrInsertComputed(connection, () => Promise.withResolvers<void>());
     const timer = setTimeout(awaited.resolve, setUpWithinMs);
     await awaited.promise;
     clearTimeout(timer);

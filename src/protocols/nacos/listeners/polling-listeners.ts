@@ -61,7 +61,7 @@ export class PollingListeners {
     for (const listener of listeners) {
       const client = clientOf(listener);
       const timer = setTimeout(() => this.#forget(listener), keptMs).unref();
-      this.#finished.set(client, (this.#finished.get(client) ?? new Map()).set(listener, { holder, timer }));
+      this.#finished.getOrInsertComputed(client, () => new Map()).set(listener, { holder, timer });
     }
   }
 

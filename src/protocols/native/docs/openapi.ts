@@ -307,7 +307,7 @@ function problemsOf(endpoint: Endpoint, components: Components): Readonly<Record
   const byStatus = new Map<number, Set<ErrorCode>>();
   for (const code of codes) {
     const status = statusOf(code, endpoint.kind === "watch");
-    byStatus.set(status, (byStatus.get(status) ?? new Set()).add(code));
+    byStatus.getOrInsertComputed(status, () => new Set()).add(code);
   }
   return Object.fromEntries(
     [...byStatus].map(([status, of]) => {

@@ -76,8 +76,12 @@ async function keyPrefixes(registry: MachineView): Promise<Iterable<LargestUsers
     for (const key of page.filter(({ name }) => isUserKey(name))) {
       const { store, path } = shownKey(key.name);
       const prefix = path.slice(0, path.indexOf("/", 1) + 1).slice(0, 256);
-      const group = groups.get(`${store} ${prefix}`) ?? { store, prefix, keys: 0, bytes: 0 };
-      groups.set(`${store} ${prefix}`, group);
+      const group = groups.getOrInsertComputed(`${store} ${prefix}`, () => ({
+        store,
+        prefix,
+        keys: 0,
+        bytes: 0,
+      }));
       group.keys += 1;
       group.bytes += key.bytes;
     }

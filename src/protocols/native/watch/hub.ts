@@ -174,8 +174,13 @@ export class WatchHub {
       deliveries: new WeakMap<readonly ServiceEvent[], Delivery>(),
       snapshot: null,
     };
-    const audience = this.#audiences.get(key) ?? { key, filter, selection, format, ...empty };
-    this.#audiences.set(key, audience);
+    const audience = this.#audiences.getOrInsertComputed(key, () => ({
+      key,
+      filter,
+      selection,
+      format,
+      ...empty,
+    }));
     return audience;
   }
 }
