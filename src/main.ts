@@ -7,6 +7,7 @@ import { constants } from "node:os";
 import type { Config, OptionName } from "./base/config/options.ts";
 import { readConfig } from "./base/config/read-config.ts";
 import { readConfigFile } from "./base/config/read-file.ts";
+import { ConfigError } from "./base/config/start-error.ts";
 import { Member } from "./member/member.ts";
 import type { OptionsFile } from "./member/next-start.ts";
 import { createLogger, type Logger, type RootLogger } from "./base/observability/logger.ts";
@@ -16,6 +17,8 @@ import { onStopSignals } from "./cluster/runtime/stop-signals.ts";
 export async function serveMember(given: {
   readonly flags: Readonly<Partial<Record<OptionName, string>>>;
   readonly configPath: string | null;
+  /** The option of the command line, which a member needs only for `--join`. */
+  readonly caFile: string | undefined;
 }): Promise<void> {
   // Files that this process creates are readable by its user only.
   process.umask(0o077);
@@ -23,6 +26,10 @@ export async function serveMember(given: {
   const read = (): Config =>
     readConfig({ flags, env: process.env, file: path === null ? null : readConfigFile(path) });
   const config = read();
+  if (given.caFile !== undefined && config.joinTokenFile !== null && config.join?.startsWith("http:"))
+    throw new ConfigError([
+      `--ca-file names a CA, but the token of --join would go to ${config.join} without TLS. Write https://, or do without --ca-file and ROLLCALL_CA_FILE.`,
+    ]);
   const logger = createLogger({
     level: config.logLevel,
     format: config.logFormat,

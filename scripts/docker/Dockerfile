@@ -51,7 +51,7 @@ ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
     ROLLCALL_LISTEN=0.0.0.0:7401 \
     ROLLCALL_PEER_LISTEN=0.0.0.0:7501 \
     ROLLCALL_LOG_FORMAT=json \
-    ROLLCALL_SERVER=http://127.0.0.1:7401
+    ROLLCALL_SERVER=127.0.0.1:7401
 VOLUME /data
 EXPOSE 7401 7501
 # The member hands leadership over, finishes its requests and ends, within 10 s.

@@ -170,7 +170,10 @@ export class Registry extends EventEmitter<RegistryEvents> {
     const { servers = variables["ROLLCALL_SERVER"] ?? [] } = options;
     this.#namespace =
       memory === undefined ? namedNamespace(variables["ROLLCALL_NAMESPACE"] || undefined) : undefined;
-    this.#servers = memory === undefined ? serverUrls(servers) : ["http://127.0.0.1"];
+    this.#servers =
+      memory === undefined
+        ? serverUrls(servers, options.tls?.ca === undefined ? undefined : "tls.ca")
+        : ["http://127.0.0.1"];
     const members = new Members(this.#servers, this.#clock, random);
     const clusterFor = (keepsProcessAlive: boolean): ClusterClient => {
       const {

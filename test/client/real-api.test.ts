@@ -36,6 +36,11 @@ test("ROLLCALL_NAMESPACE is the namespace of every call that names none", async 
   expect(JSON.stringify((await registry.watch({ services: ["web"] }).next()).value)).toContain('"w1"');
 });
 
+test("a client that names a CA sends nothing without TLS", () => {
+  const tls = { ca: "a certificate" };
+  expect(() => new Registry({ servers: "http://10.0.0.1:7401", tls })).toThrow("tls.ca names a CA");
+});
+
 test("a registration is read back as it was declared", async () => {
   const { registry } = await start();
   const declaration = {

@@ -1,6 +1,7 @@
 import { Option, type Command } from "commander";
 import { flagOf, optionNames, options, type OptionName } from "../../base/config/options.ts";
 import { groupOf, optionInWords } from "../../base/config/render-options.ts";
+import type { GlobalOptions } from "../global-options.ts";
 
 /** Its flags are the table of options. */
 export function define(command: Command): void {
@@ -18,7 +19,11 @@ export function define(command: Command): void {
       const { config, ...flags } = given;
       // Loaded only here: help needs none of it.
       const { serveMember } = await import("../../main.ts");
-      await serveMember({ flags, configPath: config ?? null });
+      await serveMember({
+        flags,
+        configPath: config ?? null,
+        caFile: command.optsWithGlobals<GlobalOptions>().caFile,
+      });
     });
   for (const name of optionNames) {
     const flag = new Option(`--${flagOf(name)} <${options[name].placeholder}>`, optionInWords(name));
