@@ -69,5 +69,8 @@ test("drain --host fails if it cannot look at the consumers of an instance that 
   await rollcall(..."override web/a1 --status down --reason disk".split(" "), "-s", url);
   member.clients = () => Promise.reject(new RollcallError("forbidden", "No look at the clients."));
   const ended = await rollcall("drain", "--host", "10.0.0.1", "--yes", "-s", url);
-  expect(ended).toMatchObject({ status: 7, noted: expect.stringContaining("No look at the clients.") });
+  expect(ended).toMatchObject({
+    status: 1,
+    noted: expect.stringContaining("It is not known whether consumers"),
+  });
 });

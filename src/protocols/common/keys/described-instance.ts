@@ -22,12 +22,8 @@ const decoder = new TextDecoder();
  * instance. But the framework's consumers call its address, so it needs the right for the service too.
  * `lease`: only the id of an etcd lease matters.
  */
-export function describedInstance(
-  key: string,
-  value: Uint8Array,
-  lease: bigint | boolean = 0n,
-): DescribedInstance | undefined {
-  const described = recognised(key.split("/"), decoder.decode(value), typeof lease === "bigint" ? lease : 0n);
+export function describedInstance(key: string, value: Uint8Array, lease = 0n): DescribedInstance | undefined {
+  const described = recognised(key.split("/"), decoder.decode(value), lease);
   if (described === undefined) return undefined;
   const { service, id, declared } = described;
   // The registry would refuse an invalid one, and it can take several times as much in the log as the value.

@@ -101,7 +101,7 @@ export function decidePut(
   const after = { ...wanted, lockDelayMs };
   const lease = session === "" ? "" : keyRoots.consul + session;
   const key = keyRoots.consul + name;
-  const instance = stillDrained(caller.view, key, instanceToPut("consul", name, value, session !== ""));
+  const instance = stillDrained(caller.view, key, instanceToPut("consul", name, value));
   return {
     operations: [{ kind: "put", name: key, value: packContent(after), lease, instance }],
     after: { ...after, createRevision: present?.createRevision ?? pending, modRevision: pending },

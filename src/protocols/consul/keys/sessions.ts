@@ -18,7 +18,7 @@ import { allKeysResource, keyResource } from "../../../serving/access/key-resour
 import { mayUseLease } from "../../../serving/access/lease-owners.ts";
 import { inTurns } from "../../../serving/overload/long-work.ts";
 import { queryHeaders, waitUntil } from "../blocking.ts";
-import type { ConsulCall } from "../call.ts";
+import { refuseNamespace, type ConsulCall } from "../call.ts";
 import { durationField, fields, lenientBody, textField } from "../go-formats/fields.ts";
 import { durationMs } from "../go-formats/values.ts";
 import { agentNode, findOn, nodeNamed } from "../services/lookup.ts";
@@ -34,6 +34,7 @@ const sessionBody = optionalBody(
   fields({
     Name: textField,
     Node: textField,
+    Namespace: textField,
     TTL: durationField,
     LockDelay: durationField,
     Behavior: z.enum(["", "release", "delete"]).nullish(),
@@ -46,6 +47,7 @@ const sessionBody = optionalBody(
 
 export async function createSession(call: ConsulCall): Promise<HttpResponse> {
   const given = await sessionBody.read(call.exchange, call.bodyLimits);
+  refuseNamespace(call.caller, given.Namespace, "/Namespace");
   const { LockDelay: delay, Checks, NodeChecks, ServiceChecks } = given;
   const nodeChecks = Checks || NodeChecks ? [...(NodeChecks ?? []), ...(Checks ?? [])] : undefined;
   const serviceChecks = ServiceChecks?.map(({ ID }) => ID);

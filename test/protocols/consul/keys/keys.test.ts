@@ -191,6 +191,12 @@ test.each(["its session", "a client"])("a lock delay outlasts the key, when %s d
   expect(await acquire()).toBe(true);
 });
 
+test("a session is refused in a namespace that its keys would not have", async () => {
+  const { ask } = await serveConsul();
+  const statusIn = async (Namespace: string) => (await ask("PUT", "/session/create", { Namespace })).status;
+  expect([await statusIn("staging"), await statusIn("default")]).toEqual([400, 200]);
+});
+
 test("a holder that deletes its lock and ends its session leaves no delay", async () => {
   const { ask } = await serveConsul();
   const first = await createSession(ask, { LockDelay: "30s", Behavior: "delete" });
