@@ -21,36 +21,36 @@
 // One change at a time is recorded and made, so that a sync that begins afterwards includes it.
 static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
 
-static int journal(void) {
+static int journal() {
   static int fd = -1;
   const char *path = getenv("POWER_SHIM_NAMES");
-  if (fd < 0 && path != NULL) fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (fd < 0 && path != nullptr) fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   return fd;
 }
 
-static int is_noted(const char *path) {
+static bool is_noted(const char *path) {
   const char *folder = getenv("POWER_SHIM_FOLDER");
-  if (folder == NULL || getenv("POWER_SHIM_NAMES") == NULL) return 0;
+  if (folder == nullptr || getenv("POWER_SHIM_NAMES") == nullptr) return false;
   size_t length = strlen(folder);
   return strncmp(path, folder, length) == 0 && (path[length] == 0 || path[length] == '/');
 }
 
-static int exists(const char *path) {
+static bool exists(const char *path) {
   struct stat about;
   return lstat(path, &about) == 0;
 }
 
 static const char *name_of(const char *path) { return strrchr(path, '/') + 1; }
 
-static int is_same_folder(const char *a, const char *b) {
+static bool is_same_folder(const char *a, const char *b) {
   return name_of(a) - a == name_of(b) - b && strncmp(a, b, (size_t)(name_of(a) - a)) == 0;
 }
 
-static int identify(const char *path, struct identity *identity) {
+static bool identify(const char *path, struct identity *identity) {
   struct statx about;
-  if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS | STATX_BTIME, &about) != 0) return 0;
+  if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS | STATX_BTIME, &about) != 0) return false;
   *identity = (struct identity){about.stx_ino, (uint64_t)about.stx_btime.tv_sec, about.stx_btime.tv_nsec};
-  return 1;
+  return true;
 }
 
 static void append(const char *kind, const struct identity *folder, long kept, const char *name, const char *to) {
@@ -70,23 +70,21 @@ static void note(const char *kind, const char *path, const char *to, const char 
   // Unique, and never 0.
   long number = names_noted() + 1;
   snprintf(kept, sizeof kept, "%s.kept/%ld", getenv("POWER_SHIM_NAMES"), number);
-  int is_kept = lost != NULL && linkat(AT_FDCWD, lost, AT_FDCWD, kept, 0) == 0;
+  bool is_kept = lost != nullptr && linkat(AT_FDCWD, lost, AT_FDCWD, kept, 0) == 0;
   append(kind, &above, is_kept ? number : 0, name_of(path), to);
 }
 
-off_t names_noted(void) { return journal() < 0 ? 0 : lseek(journal(), 0, SEEK_END); }
+off_t names_noted() { return journal() < 0 ? 0 : lseek(journal(), 0, SEEK_END); }
 
 void names_synced(const struct identity *folder, off_t end) {
   if (journal() >= 0) append("synced", folder, end, "", "");
 }
 
-typedef int opener(const char *, int, mode_t);
-
 static int opened(const char *symbol, const char *path, int flags, mode_t mode) {
-  opener *real = (opener *)dlsym(RTLD_NEXT, symbol);
+  auto real = (typeof(&open))dlsym(RTLD_NEXT, symbol);
   if ((flags & O_CREAT) == 0 || !is_noted(path)) return real(path, flags, mode);
   pthread_mutex_lock(&turn);
-  if (!exists(path)) note("create", path, "", NULL);
+  if (!exists(path)) note("create", path, "", nullptr);
   int fd = real(path, flags, mode);
   int error = errno;
   pthread_mutex_unlock(&turn);
@@ -98,7 +96,7 @@ static mode_t mode_in(int flags, va_list rest) { return (flags & O_CREAT) == 0 ?
 
 int open(const char *path, int flags, ...) {
   va_list rest;
-  va_start(rest, flags);
+  va_start(rest);
   mode_t mode = mode_in(flags, rest);
   va_end(rest);
   return opened("open", path, flags, mode);
@@ -106,17 +104,17 @@ int open(const char *path, int flags, ...) {
 
 int open64(const char *path, int flags, ...) {
   va_list rest;
-  va_start(rest, flags);
+  va_start(rest);
   mode_t mode = mode_in(flags, rest);
   va_end(rest);
   return opened("open64", path, flags, mode);
 }
 
 int mkdir(const char *path, mode_t mode) {
-  int (*real)(const char *, mode_t) = (int (*)(const char *, mode_t))dlsym(RTLD_NEXT, "mkdir");
+  auto real = (typeof(&mkdir))dlsym(RTLD_NEXT, "mkdir");
   if (!is_noted(path)) return real(path, mode);
   pthread_mutex_lock(&turn);
-  if (!exists(path)) note("mkdir", path, "", NULL);
+  if (!exists(path)) note("mkdir", path, "", nullptr);
   int result = real(path, mode);
   int error = errno;
   pthread_mutex_unlock(&turn);
@@ -128,8 +126,8 @@ static int removed(const char *path, int flags) {
   if (!is_noted(path)) return (int)syscall(SYS_unlinkat, AT_FDCWD, path, flags);
   pthread_mutex_lock(&turn);
   struct identity identity;
-  char text[64] = {0};
-  int is_there = identify(path, &identity);
+  char text[64] = {};
+  bool is_there = identify(path, &identity);
   if (is_there && (flags & AT_REMOVEDIR))
     snprintf(text, sizeof text, "%lu-%lu-%lu", identity.inode, identity.birth_s, identity.birth_ns);
   if (is_there) note((flags & AT_REMOVEDIR) ? "rmdir" : "remove", path, text, path);
@@ -160,7 +158,7 @@ int unlinkat(int folder, const char *name, int flags) {
 
 // Within one folder both names change together. Between two folders each change is durable by itself.
 int rename(const char *from, const char *to) {
-  int (*real)(const char *, const char *) = (int (*)(const char *, const char *))dlsym(RTLD_NEXT, "rename");
+  auto real = (typeof(&rename))dlsym(RTLD_NEXT, "rename");
   if (!is_noted(from) || !is_noted(to)) return real(from, to);
   pthread_mutex_lock(&turn);
   if (exists(from) && is_same_folder(from, to)) note("rename", from, name_of(to), to);

@@ -18,7 +18,7 @@
 #include <unistd.h>
 #include "power-shim.h"
 
-enum { small_file = 16384 };
+constexpr size_t small_file = 16'384;
 
 struct record {
   struct identity file;
@@ -26,21 +26,21 @@ struct record {
   unsigned char bytes[small_file];
 };
 
-static int journal(void) {
+static int journal() {
   static int fd = -1;
   const char *path = getenv("POWER_SHIM_JOURNAL");
-  if (fd < 0 && path != NULL) fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (fd < 0 && path != nullptr) fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   return fd;
 }
 
 // Only writes and syncs of regular files fail: reads go on, and so does the log on standard output.
-static int fails(int fd, const char *what) {
+static bool fails(int fd, const char *what) {
   const char *path = getenv("POWER_SHIM_FAIL");
   struct stat about;
-  if (path == NULL || fstat(fd, &about) != 0 || S_ISREG(about.st_mode) == 0) return 0;
+  if (path == nullptr || fstat(fd, &about) != 0 || S_ISREG(about.st_mode) == 0) return false;
   int file = open(path, O_RDONLY | O_CLOEXEC);
-  if (file < 0) return 0;
-  char text[16] = {0};
+  if (file < 0) return false;
+  char text[16] = {};
   ssize_t got = read(file, text, sizeof text - 1);
   close(file);
   return got > 0 && strcmp(text, what) == 0;
@@ -54,30 +54,30 @@ static void note(struct record *note) {
   counted();
 }
 
-void counted(void) {
+void counted() {
   static atomic_int count = 0;
   const char *last = getenv("POWER_SHIM_KILL_AFTER");
-  if (last != NULL && atomic_fetch_add(&count, 1) + 1 >= atoi(last)) kill(getpid(), SIGKILL);
+  if (last != nullptr && atomic_fetch_add(&count, 1) + 1 >= atoi(last)) kill(getpid(), SIGKILL);
 }
 
 static int synced(int fd, const char *name) {
   if (fails(fd, "slow")) sleep(2);
-  while (fails(fd, "hang")) usleep(50000);
+  while (fails(fd, "hang")) usleep(50'000);
   if (fails(fd, "sync")) {
     errno = EIO;
     return -1;
   }
   struct statx about;
   struct record record;
-  int is_known = statx(fd, "", AT_EMPTY_PATH, STATX_BASIC_STATS | STATX_BTIME, &about) == 0;
-  int is_file = is_known && S_ISREG(about.stx_mode), is_folder = is_known && S_ISDIR(about.stx_mode);
+  bool is_known = statx(fd, "", AT_EMPTY_PATH, STATX_BASIC_STATS | STATX_BTIME, &about) == 0;
+  bool is_file = is_known && S_ISREG(about.stx_mode), is_folder = is_known && S_ISDIR(about.stx_mode);
   // Read before the sync: what is written while it runs may not be durable.
   off_t names = is_folder ? names_noted() : 0;
   record.file = (struct identity){about.stx_ino, (uint64_t)about.stx_btime.tv_sec, about.stx_btime.tv_nsec};
   record.size = about.stx_size;
   record.content = is_file && about.stx_size <= small_file &&
                    pread(fd, record.bytes, (size_t)about.stx_size, 0) == (ssize_t)about.stx_size;
-  int (*real)(int) = (int (*)(int))dlsym(RTLD_NEXT, name);
+  auto real = (typeof(&fsync))dlsym(RTLD_NEXT, name);
   int result = real(fd);
   if (result == 0 && is_file) note(&record);
   if (result == 0 && is_folder) names_synced(&record.file, names);
@@ -88,16 +88,16 @@ int fsync(int fd) { return synced(fd, "fsync"); }
 int fdatasync(int fd) { return synced(fd, "fdatasync"); }
 
 ssize_t write(int fd, const void *bytes, size_t length) {
-  static ssize_t (*real)(int, const void *, size_t) = NULL;
-  if (real == NULL) real = (ssize_t (*)(int, const void *, size_t))dlsym(RTLD_NEXT, "write");
+  static typeof(&write) real = nullptr;
+  if (real == nullptr) real = (typeof(real))dlsym(RTLD_NEXT, "write");
   if (!fails(fd, "write")) return real(fd, bytes, length);
   errno = EIO;
   return -1;
 }
 
 static ssize_t written_at(int fd, const void *bytes, size_t length, off_t position) {
-  static ssize_t (*real)(int, const void *, size_t, off_t) = NULL;
-  if (real == NULL) real = (ssize_t (*)(int, const void *, size_t, off_t))dlsym(RTLD_NEXT, "pwrite64");
+  static typeof(&pwrite64) real = nullptr;
+  if (real == nullptr) real = (typeof(real))dlsym(RTLD_NEXT, "pwrite64");
   if (!fails(fd, "write")) return real(fd, bytes, length, position);
   errno = EIO;
   return -1;

@@ -9,10 +9,10 @@ struct identity {
 };
 
 /** The length of the journal of names. A change is recorded before it is made. */
-off_t names_noted(void);
+off_t names_noted();
 
 /** The changes of names in this folder that were recorded before `end` are durable now. */
 void names_synced(const struct identity *folder, off_t end);
 
 /** Call this after each record. */
-void counted(void);
+void counted();

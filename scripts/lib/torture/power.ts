@@ -35,7 +35,7 @@ interface Taken {
 /** Returns the path of the compiled library. */
 export function compileShim(folder: string): string {
   const library = join(folder, "power-shim.so");
-  execFileSync("gcc", ["-shared", "-fPIC", "-O2", "-o", library, ...shimSources, "-ldl"], {
+  execFileSync("gcc", ["-std=c23", "-shared", "-fPIC", "-O2", "-o", library, ...shimSources, "-ldl"], {
     stdio: "inherit",
   });
   return library;
