@@ -5,7 +5,7 @@
 
 import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
@@ -56,7 +56,7 @@ const languages: readonly Language[] = [
   {
     file: "requirements.txt",
     needs: ["python3"],
-    build: "python3 -m venv venv && venv/bin/pip install --quiet --requirement requirements.txt",
+    build: '"python$(cat .python-version)" -m venv venv && venv/bin/pip install --quiet -r requirements.txt',
     start: (folder) => `${folder}/venv/bin/python ${folder}/main.py`,
   },
 ];
@@ -77,7 +77,9 @@ export function languageOf(folder: string): Language {
 export function build(context: TestContext, folder: string): string {
   const language = languageOf(folder);
   needs(context, ...language.needs);
-  const place = join(builds, folder);
+  // Other versions get another folder. Maven would leave the old jars beside the new ones.
+  const pins = hash("sha256", readFileSync(join(sources, folder, language.file))).slice(0, 8);
+  const place = join(builds, `${folder}-${pins}`);
   mkdirSync(place, { recursive: true });
   cpSync(join(sources, folder), place, { recursive: true });
   execFileSync("bash", ["-c", language.build], { cwd: place, stdio: "inherit" });

@@ -88,12 +88,12 @@ function spring(variables: string): Pick<Consumer, "protocol" | "cacheMs" | "sta
 
 const consumers: readonly Consumer[] = [
   {
-    name: "Spring Cloud Alibaba 2025.0.0.0 with its weighted balancer",
+    name: "Spring Cloud Alibaba 2025.1.0.0 with its weighted balancer",
     ...spring("SPRING_CLOUD_LOADBALANCER_NACOS_ENABLED=true"),
   },
-  { name: "Spring Cloud Alibaba 2025.0.0.0 with the default balancer", ...spring(""), ignoresWeights: true },
+  { name: "Spring Cloud Alibaba 2025.1.0.0 with the default balancer", ...spring(""), ignoresWeights: true },
   {
-    name: "Nacos' client for Go 2.3.2",
+    name: "Nacos' client for Go 2.3.6",
     protocol: "nacos",
     start: (context, { addresses }) =>
       startAs("consumer", `${build(context, "nacos/go")} balance ${addresses.join(",")}`),

@@ -11,7 +11,7 @@ import { build, comeAndGo, startAs, startServers, tokensFor } from "../clients.t
 
 const headers = { "X-Consul-Token": "provider" };
 
-test("hashicorp/consul/api 1.32.1, with an HTTP check that the cluster runs", async (context) => {
+test("hashicorp/consul/api 2.0.0, with an HTTP check that the cluster runs", async (context) => {
   const command = build(context, "consul/go");
   const servers = await startServers("consul-listen");
   await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 8_000 });
@@ -49,23 +49,25 @@ test("npm consul 2.0.1, with a check by TTL", async (context) => {
   await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 5_000 });
 });
 
-test("Spring Cloud 2025.0.0, whose check asks the actuator", async (context) => {
+test("Spring Cloud 2026.0.0, whose check asks the actuator", async (context) => {
   const command = build(context, "consul/spring");
   const { balancer } = await startServers("consul-listen");
   await startAs("provider", `${command} provide one ${balancer}`).printed("Started Main");
   const listed = await fetch(`http://${balancer}/v1/catalog/service/echo`, { headers });
   const [{ ServicePort }] = (await listed.json()) as [{ readonly ServicePort: number }];
-  const health = await fetch(`http://127.0.0.1:${ServicePort}/actuator/health`);
+  const actuator = `http://127.0.0.1:${ServicePort}/actuator/health`;
+  await waitFor(async () => (await fetch(`${actuator}/readiness`)).ok, { what: "Spring is ready" });
+  const health = await fetch(actuator);
   expect(health.status, await health.text()).toBe(200);
 });
 
-test("Spring Cloud 2025.0.0 as provider and consumer", async (context) => {
+test("Spring Cloud 2026.0.0 as provider and consumer", async (context) => {
   const command = build(context, "consul/spring");
   const servers = await startServers("consul-listen");
   await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 8_000 });
 });
 
-test("Spring Cloud 2025.0.0 gets each change of its configuration within 3 s", async (context) => {
+test("Spring Cloud 2026.0.0 gets each change of its configuration within 3 s", async (context) => {
   const command = build(context, "consul/spring-config");
   const { addresses, balancer } = await startServers("consul-listen", {
     tokens: tokensFor("keys:config/shop"),
@@ -87,7 +89,7 @@ test("Spring Cloud 2025.0.0 gets each change of its configuration within 3 s", a
   }
 });
 
-test("py-consul 1.8.0, with a check that is registered apart", async (context) => {
+test("py-consul 1.9.0, with a check that is registered apart", async (context) => {
   const command = build(context, "consul/python");
   const servers = await startServers("consul-listen");
   await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 5_000 });

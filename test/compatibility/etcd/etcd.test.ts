@@ -11,7 +11,7 @@ test("npm `etcd3` 1.1.2", async (context) => {
   await comeAndGo(servers, { command, registry: servers.addresses.join(","), leaseMs: 3_000 });
 });
 
-test("gRPC's name resolver with etcd's client for Go 3.7.4", async (context) => {
+test("gRPC's name resolver with etcd's client for Go 3.7.5", async (context) => {
   const command = build(context, "etcd/go");
   const servers = await startServers("etcd-listen", { tokens });
   await comeAndGo(servers, { command, registry: servers.addresses.join(","), leaseMs: 3_000 });

@@ -22,7 +22,7 @@ function announcing(keys: string): Tokens {
 
 const withoutTokens = "on a developer's machine a program does not log in, and its watches are not filtered";
 
-test("go-zero 1.10", async (context) => {
+test("go-zero 1.11", async (context) => {
   const command = build(context, "frameworks/go-zero");
   const servers = await startServers("etcd-listen", { tokens: announcing("keys:greeter.rpc/") });
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter.rpc"] });
@@ -34,7 +34,7 @@ test("go-zero without credentials", async (context) => {
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter.rpc"] });
 });
 
-test("Kitex 0.16", async (context) => {
+test("Kitex 0.17", async (context) => {
   const command = build(context, "frameworks/kitex");
   const servers = await startServers("etcd-listen", {
     tokens: announcing("keys:kitex/registry-etcd/greeter/"),
@@ -42,7 +42,7 @@ test("Kitex 0.16", async (context) => {
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter"] });
 });
 
-test("go-micro 4.10", async (context) => {
+test("go-micro 4.11", async (context) => {
   const command = build(context, "frameworks/go-micro");
   const servers = await startServers("etcd-listen", { tokens: announcing("keys:micro/registry/greeter/") });
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter"] });

@@ -73,7 +73,7 @@ test("a link that is removed takes a copy with it that Eureka's cached list does
   expect(await ask("GET", `${old.at}/eureka/apps/ROLLCALL-LINK-REMOVAL`)).toBeNull();
 });
 
-test("kratos 2.9 keeps calling over gRPC and HTTP while its providers leave a Consul with ACLs, and return", async (context) => {
+test("kratos 3.0 keeps calling over gRPC and HTTP while its providers leave a Consul with ACLs, and return", async (context) => {
   const command = build(context, "frameworks/kratos");
   const [servers, old] = await Promise.all([
     startServers("consul-listen", { tokens }),
@@ -98,7 +98,7 @@ test("kratos 2.9 keeps calling over gRPC and HTTP while its providers leave a Co
   await keepCalling(servers, { command, old: old.at, home: servers.balancer, link, oldTokens });
 });
 
-test("Spring Cloud 2025.0.0 keeps calling while its providers leave Eureka, and return", async (context) => {
+test("Spring Cloud 2026.0.0 keeps calling while its providers leave Eureka, and return", async (context) => {
   const command = build(context, "frameworks/spring");
   const old = await startEureka(context);
   const servers = await startServers(null, { tokens });

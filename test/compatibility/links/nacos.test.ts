@@ -123,7 +123,7 @@ test.for([
   ["instance", "local"],
   ["instance", "remote"],
 ])(
-  "no call of Dubbo 3.3.6 fails while its providers move, with register-mode=%s and metadata-type=%s",
+  "no call of Dubbo 3.3.7 fails while its providers move, with register-mode=%s and metadata-type=%s",
   async ([mode, metadata], context) => {
     const { url, namespace } = realNacos(context);
     const properties = `-Dmode=${mode} -Dmetadata=${metadata} -Duser.home=${temporaryFolder()}`;

@@ -1,7 +1,7 @@
 import { test } from "vitest";
 import { build, comeAndGo, startServers, tokensFor } from "../clients.ts";
 
-test("rpcx 1.9.1 with NewMDNSDiscovery", async (context) => {
+test("rpcx 1.9.4 with NewMDNSDiscovery", async (context) => {
   const command = build(context, "mdns/go");
   const servers = await startServers(null, {
     flags: { "mdns-service": "Provider" },

@@ -11,7 +11,7 @@ import { ShellProcess } from "../../support/machine/shell-process.ts";
 import { waitFor } from "../../support/time/wait-for.ts";
 import { build, comeAndGo, startAs, startServers, tokenFlags, tokensFor, type Tokens } from "../clients.ts";
 
-test("Nacos' client for Go 2.3.2", async (context) => {
+test("Nacos' client for Go 2.3.6", async (context) => {
   const command = build(context, "nacos/go");
   const servers = await startServers("nacos-listen");
   // Instances leave with the connections of their clients. So nothing waits for a lease.
@@ -55,7 +55,7 @@ test("Nacos' client for Python 3.2.0", async (context) => {
   await comeAndGo(servers, { command, registry: servers.addresses.join(","), leaseMs: 0 });
 });
 
-test("services of Spring Cloud Alibaba 2025.0.0.0 of two teams call each other while members are killed", async (context) => {
+test("services of Spring Cloud Alibaba 2025.1.0.0 of two teams call each other while members are killed", async (context) => {
   const team = (name: string) => ({
     read: ["services", "configurations:greeting"],
     write: [`services:${name}`],
@@ -65,7 +65,7 @@ test("services of Spring Cloud Alibaba 2025.0.0.0 of two teams call each other w
   );
 });
 
-test("services of Dubbo 3.3.6 call each other while members are killed", async (context) => {
+test("services of Dubbo 3.3.7 call each other while members are killed", async (context) => {
   // Dubbo derives the names of its services and configurations from the interface, which both programs share.
   const team = { write: ["default/services", "default/configurations"] };
   expect(await failedCalls(build(context, "nacos/dubbo"), { one: team, two: team })).toEqual([]);

@@ -17,7 +17,7 @@ function compile(context: TestContext, code: string): string {
   rmSync(packed, { recursive: true });
   writeFileSync(join(folder, "main.mts"), code);
   const flags =
-    "--strict --skipLibCheck --experimentalDecorators --module nodenext --target es2022 --types node";
+    "--strict --skipLibCheck --experimentalDecorators --module nodenext --target es2025 --types node";
   execFileSync("node_modules/.bin/tsc", [...flags.split(" "), "main.mts"], { cwd: folder, stdio: "inherit" });
   return command;
 }
@@ -27,7 +27,7 @@ const openTimer = `setInterval(() => {}, 1000);\nconsole.log("ready");\n`;
 
 test.for([
   { name: "Fastify 5.12.10", module: "fastify" },
-  { name: "NestJS 12.6.3", module: "@nestjs/core" },
+  { name: "NestJS 12.9.0", module: "@nestjs/core" },
 ])("the example for $name stops without a failed call", async ({ module }, context) => {
   await expectStopWithoutFailedCall(compile(context, exampleWith(module) + openTimer));
 });

@@ -33,8 +33,8 @@ const languages = [
   { name: "go", needs: ["go"], build: "go build -trimpath -o main ./program", start: "./main" },
   {
     name: "python",
-    needs: ["python3"],
-    build: "python3 -m venv venv && venv/bin/pip install --quiet --requirement requirements.txt",
+    needs: ["python3.15"],
+    build: "python3.15 -m venv venv && venv/bin/pip install --quiet --requirement requirements.txt",
     start: "venv/bin/python -m program.main",
   },
 ];

@@ -15,7 +15,7 @@ export interface Suite {
 
 export const suites: readonly Suite[] = [
   {
-    name: "kazoo 2.10.0",
+    name: "kazoo 2.11.0",
     folder: "kazoo",
     listen: "zookeeper-listen",
     leftOut: {
@@ -60,7 +60,7 @@ export const suites: readonly Suite[] = [
     },
   },
   {
-    name: "py-consul 1.8.0",
+    name: "py-consul 1.9.0",
     folder: "py-consul",
     listen: "consul-listen",
     leftOut: {
@@ -94,7 +94,7 @@ export const suites: readonly Suite[] = [
     },
   },
   {
-    name: "hashicorp/consul/api 1.32.1",
+    name: "hashicorp/consul/api 1.35.0",
     folder: "go-consul",
     listen: "consul-listen",
     leftOut: {
@@ -123,7 +123,7 @@ export const suites: readonly Suite[] = [
         "TestAPI_PreparedQuery.*",
       ],
       "for one agent or server: `rollcall member` does that": [
-        "TestAPI_Agent(ForceLeave.*|Join|Leave|Metrics|Monitor.*|Reload)",
+        "TestAPI_Agent(ForceLeave.*|Join|Leave|Metrics|Monitor.*|Reload.*)",
         "TestAPI_Debug.*",
         "TestAPI_OperatorAutopilot.*",
         "TestAPI_OperatorKeyringInstallListPutRemove",
@@ -141,6 +141,7 @@ export const suites: readonly Suite[] = [
       "`rollcall backup` makes snapshots": ["TestAPI_Snapshot.*"],
       "members run no scripts": ["TestAPI_Agent(ScriptCheck|Checks_Docker)"],
       "transactions change only keys": ["TestAPI_ClientTxn", "TestAPI_ClientTxnWrite"],
+      "an instance has one port, so `Ports` is refused": ["TestAPI_AgentServices_MultiPort"],
       "members answer from memory, without a cache": ["TestAPI_CatalogServiceCached"],
       "expects the hash that Consul computes for a service": ["TestAPI_AgentService"],
       "needs certificates that the module does not have": [

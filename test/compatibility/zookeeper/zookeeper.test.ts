@@ -8,7 +8,7 @@ const tokens = {
   consumer: { read: ["services", "keys:discovery/"], write: ["keys:services/"] },
 };
 
-test("kazoo 2.10.0", async (context) => {
+test("kazoo 2.11.0", async (context) => {
   const command = build(context, "zookeeper/kazoo");
   const servers = await startServers("zookeeper-listen", { tokens });
   await comeAndGo(servers, { command, registry: servers.addresses.join(","), leaseMs: 4_000 });

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-kratos/kratos/v2"
-	"github.com/go-kratos/kratos/v2/transport/grpc"
-	"github.com/go-kratos/kratos/v2/transport/http"
+	"github.com/go-kratos/kratos/v3"
+	"github.com/go-kratos/kratos/v3/transport/grpc"
+	"github.com/go-kratos/kratos/v3/transport/http"
 	"github.com/hashicorp/consul/api"
 	plain "google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"

@@ -1,7 +1,8 @@
 module rollcall.example/nacos1
 
-go 1.23.0
+go 1.27
 
+// Old on purpose: the registry of kratos 2 requires this version.
 require github.com/nacos-group/nacos-sdk-go v1.0.9
 
 require (

@@ -37,6 +37,8 @@ public class Main {
         Map.entry("eureka.client.registry-fetch-interval-seconds", "1"),
         // The status of the instance is that of the actuator.
         Map.entry("eureka.client.healthcheck.enabled", true),
+        // The actuator may not be up at the first registration, and by default the next one is 30 s later.
+        Map.entry("eureka.client.instance-info-replication-interval-seconds", "1"),
         Map.entry("eureka.instance.instance-id", name),
         Map.entry("eureka.instance.hostname", "127.0.0.1"),
         Map.entry("eureka.instance.lease-renewal-interval-in-seconds", "1"),
