@@ -17,7 +17,7 @@ function compile(context: TestContext, code: string): string {
   rmSync(packed, { recursive: true });
   writeFileSync(join(folder, "main.mts"), code);
   const flags =
-    "--strict --skipLibCheck --experimentalDecorators --module nodenext --target es2025 --types node";
+    "--ignoreConfig --strict --skipLibCheck --experimentalDecorators --module nodenext --target es2025 --types node";
   execFileSync("node_modules/.bin/tsc", [...flags.split(" "), "main.mts"], { cwd: folder, stdio: "inherit" });
   return command;
 }
