@@ -61,7 +61,7 @@ func provide(name string, registry consul) {
 
 func consume(registry consul) {
 	ctx, endpoint := context.Background(), "discovery:///echo"
-	overGrpc, err := grpc.DialInsecure(ctx, grpc.WithEndpoint(endpoint), grpc.WithDiscovery(registry), grpc.WithPrintDiscoveryDebugLog(false))
+	overGrpc, err := grpc.NewClient(ctx, grpc.WithEndpoint(endpoint), grpc.WithDiscovery(registry))
 	must(err)
 	overHttp, err := http.NewClient(ctx, http.WithEndpoint(endpoint), http.WithDiscovery(registry), http.WithBlock())
 	must(err)
