@@ -38,6 +38,24 @@ test.each([
   expect(statusOf(harness.ok({ ...other, id: "c" }).instance)).toBe("up");
 });
 
+test("a drain still waits for its id after another instance has got the address", () => {
+  const harness = drained();
+  harness.ok(deregister("a"));
+  harness.ok(register("b"));
+  harness.restart();
+  expect(statusOf(harness.ok(register("a", { host: "10.9.9.9" })).instance)).toBe("draining");
+});
+
+test("an undrain counts for the address, although the drain still waits for the first id", () => {
+  const harness = drained();
+  harness.ok(deregister("a"));
+  harness.ok(register("b"));
+  harness.ok(patch("b", { drainedUntil: null }));
+  harness.ok(deregister("b"));
+  harness.restart();
+  expect(statusOf(harness.ok(register("c")).instance)).toBe("up");
+});
+
 test("instances without a port share no address", () => {
   const harness = new Harness();
   harness.ok(register("a", { port: 0 }));

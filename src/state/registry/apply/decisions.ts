@@ -56,7 +56,8 @@ export function claimDecisions(
   const { retainedOverrides, now } = state;
   const own = retainedOverrides.claim(command, now);
   if (own !== null) {
-    retainedOverrides.leavePlace(command);
+    // Its own decisions win, and those of an earlier instance at this address must not pass to a later one.
+    retainedOverrides.claimPlace(command, now);
     return { ...own, drain: drainAfter(own, command), isOfAddress: false };
   }
   if (!isInForce("lastingDecisions", state.counters)) return null;

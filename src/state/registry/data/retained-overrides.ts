@@ -113,40 +113,27 @@ export class RetainedOverrides {
 
   /** Takes the decisions for an instance that comes back, without those that have ended meanwhile. */
   claim(key: InstanceKey, now: number): Decisions | null {
-    return this.#byKey.size === 0 ? null : this.#take(this.#byKey.get(keyText(key)), now);
+    const retained = this.#byKey.size === 0 ? null : this.#byKey.get(keyText(key));
+    if (retained === null) return null;
+    this.#drop(retained);
+    return decisionsAt(retained, now);
   }
 
-  /** The same for an instance that has the address of an earlier one. */
+  /**
+   * The same for an instance that has the address of an earlier one. The decisions then wait only for their id, because
+   * the earlier instance may return at another address.
+   */
   claimPlace(instance: Placed, now: number): Decisions | null {
-    return this.#byPlace.size === 0 ? null : this.#take(this.#at(placeOf(instance)), now);
-  }
-
-  /** For an instance that has brought its own decisions: those at its address then wait only for their id. */
-  leavePlace(instance: Placed): void {
-    const retained = this.#at(placeOf(instance));
-    if (retained === null) return;
+    const retained = this.#byPlace.size === 0 ? null : this.#at(placeOf(instance));
+    if (retained === null) return null;
     this.#byPlace.delete(retained.place!);
     retained.place = null;
     this.#state.changed.put(retained);
+    return decisionsAt(retained, now);
   }
 
   #at(place: string | null): RetainedOverride | null {
     return place === null ? null : (this.#byPlace.get(place) ?? null);
-  }
-
-  #take(retained: RetainedOverride | null, now: number): Decisions | null {
-    if (retained === null) return null;
-    this.#drop(retained);
-    const { override, drain, session, owner } = retained.decisions;
-    if (isTooOld(retained, now)) return null;
-    const isOver = (override?.endsAt ?? Infinity) <= now;
-    const hasProcessEnded = retained.retainedAt <= now - registryLimits.drainKeptMs;
-    return {
-      override: isOver ? null : override,
-      drain: hasProcessEnded ? drainOfNextProcess(drain) : drain,
-      session,
-      owner,
-    };
   }
 
   /** At load: in order of revision. */
@@ -167,6 +154,20 @@ export class RetainedOverrides {
     this.#bytes -= retained.bytes;
     this.#state.changed.remove(retained);
   }
+}
+
+/** Without those that have ended by now. */
+function decisionsAt(retained: RetainedOverride, now: number): Decisions | null {
+  if (isTooOld(retained, now)) return null;
+  const { override, drain, session, owner } = retained.decisions;
+  const isOver = (override?.endsAt ?? Infinity) <= now;
+  const hasProcessEnded = retained.retainedAt <= now - registryLimits.drainKeptMs;
+  return {
+    override: isOver ? null : override,
+    drain: hasProcessEnded ? drainOfNextProcess(drain) : drain,
+    session,
+    owner,
+  };
 }
 
 function isTooOld(retained: RetainedOverride, now: number): boolean {
