@@ -6,7 +6,7 @@ import { isProbe, type ProbeCheck } from "./checks.ts";
 import type { Wait } from "./data/holds.ts";
 import { never, type Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
-import type { Instance } from "./model.ts";
+import type { InstanceKey } from "./model.ts";
 
 /** Null without a lease, and once its silence has counted: the instance is then kept as suspect or as down. */
 export function leaseWait(state: RegistryState, registration: Registration): Wait | null {
@@ -20,7 +20,7 @@ export function leaseWait(state: RegistryState, registration: Registration): Wai
 }
 
 /** The elections of the Node client and of links. */
-export function isElection({ id, service }: Instance): boolean {
+export function isElection({ id, service }: InstanceKey): boolean {
   return id === "leader" && service.endsWith(":leader");
 }
 

@@ -62,6 +62,20 @@ test("a patch to `up` is refused during a drain, and an undrain leaves the statu
   expect((await ask("DELETE", `${instances}/a/drain`)).json.instance.status).toBe("up");
 });
 
+test.each([{}, { until: "undrain" }])(
+  "the drain %o of a leader's machine does not pass to the next leader of the election",
+  async (body) => {
+    const { ask } = await serve();
+    const leader = "/v1/services/nightly:leader/instances/leader";
+    const elect = async (host: string) =>
+      (await ask("PUT", leader, { body: { host, port: 0, session: host } })).json.instance;
+    const { incarnation } = await elect("10.0.0.1");
+    expect((await ask("POST", `${leader}/drain`, { body })).status).toBe(200);
+    await ask("DELETE", `${leader}?incarnation=${incarnation}`);
+    expect((await elect("10.0.0.2")).status).toBe("up");
+  },
+);
+
 test("a process cannot give its own drain an end", async () => {
   const { ask } = await withTwo();
   const refused = await ask("POST", `${instances}/a/drain?incarnation=1`, { body: { until: "undrain" } });

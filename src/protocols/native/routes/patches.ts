@@ -10,6 +10,7 @@ import type { RegistryView } from "../../../state/registry/view.ts";
 import { isProbe, serviceCheckId } from "../../../state/registry/checks.ts";
 import type { Patch } from "../../../state/registry/commands.ts";
 import type { DrainEnd, InstanceKey } from "../../../state/registry/model.ts";
+import { isElection } from "../../../state/registry/waits.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { serviceResource } from "../../../serving/access/rights.ts";
 import { isInForce } from "../../../state/common/versions.ts";
@@ -30,6 +31,8 @@ export function drainPatch(
   if (!isInForce("lastingDrains", view)) return { ...target, changes: { status: "draining" } };
   if (!isInForce("lastingDecisions", view) && until !== "undrain")
     return { ...target, changes: { drained: true } };
+  // The next leader has the same id, but is another process, usually on another machine.
+  if (isElection(target)) return { ...target, changes: { drainedUntil: "restart" } };
   const drainedUntil = until ?? view.instance(target)?.drain?.until ?? defaultEnd(view, target);
   return { ...target, changes: { drainedUntil } };
 }
