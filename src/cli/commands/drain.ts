@@ -96,12 +96,18 @@ async function drain({ api }: Context, name: InstanceName, options: Options): Pr
   // Clients would go on calling it, so the command must not report that its process can be stopped.
   if (instance.override?.status === "up") throw overrideWins(name.service, instance);
   const waitMs = subscribersMs(options);
-  return api.write<Drained>(
-    "POST",
-    `${instancePath(name)}/drain`,
-    { reason: options.reason, until: options.until, waitMs },
-    { waitMs },
-  );
+  const send = (until: string | undefined): Promise<Drained> =>
+    api.write("POST", `${instancePath(name)}/drain`, { reason: options.reason, until, waitMs }, { waitMs });
+  return send(options.until).catch((error: unknown) => {
+    if (!(error instanceof CommandFailure && error.message.includes("until is not a known field")))
+      throw error;
+    // A deployment needs one command that works before, during and after the upgrade.
+    if (options.until === "restart") return send(undefined);
+    throw new CommandFailure(
+      exitCodes.conflict,
+      "Nothing was changed. A member runs a release before 2.0, in which every drain ends with its process. Upgrade all members, or use an override.",
+    );
+  });
 }
 
 function isKnownToAll({ propagated, polling }: Drained): boolean {

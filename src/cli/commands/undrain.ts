@@ -2,7 +2,6 @@ import type { Json } from "../../api/types.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/cluster/paths.ts";
-import { RegistryError } from "../../client/errors.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addInstanceArguments, namedInstance } from "../instances/instance-arguments.ts";
@@ -40,8 +39,8 @@ async function undrain({ api }: Context, name: InstanceName): Promise<Json<"chan
   const response = await api
     .write<Json<"changedInstance">>("DELETE", `${instancePath(name)}/drain`)
     .catch((error: unknown) => {
-      // A member of 1.4.0.
-      if (!(error instanceof RegistryError && error.status === 405)) throw error;
+      // A member of 1.4.0 ends a drain with a patch.
+      if (!(error instanceof CommandFailure && error.message.includes("does not take DELETE"))) throw error;
       return api.write<Json<"changedInstance">>("PATCH", instancePath(name), { status: "up" });
     });
   const { status, override } = response.instance;
