@@ -55,6 +55,10 @@ export interface Override {
   readonly endsAt: number | null;
 }
 
+/** The session of an election's leader that somebody else has deregistered. It stays listed until its lease ends. */
+export const deposedSession = "deposed";
+export const deposedReason = "deregistered: the next leader is elected when the lease of this one ends";
+
 /** When an operator's drain ends: only with an undrain, or also with the instance's process. */
 export const drainEnds = ["undrain", "restart"] as const;
 export type DrainEnd = (typeof drainEnds)[number];

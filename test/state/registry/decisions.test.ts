@@ -117,6 +117,14 @@ test("a provider ends its own drain, and not an operator's, whichever came first
   }
 });
 
+test("a leader that somebody else has deregistered says why it is still listed", () => {
+  const harness = new Harness();
+  const key = { ...aKey("leader"), service: "nightly:leader" };
+  harness.ok(register(key.id, {}, key.service));
+  harness.ok({ kind: "deregister", ...key, incarnation: null });
+  expect(statusCause(harness.find(key))).toContain("the next leader is elected when");
+});
+
 test("an override of release 1.4.0 whose instance is gone still waits for its id", () => {
   const harness = new Harness(versionBefore("lastingDecisions"));
   harness.ok(register("a"));

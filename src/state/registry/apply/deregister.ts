@@ -6,7 +6,7 @@
 import { isInForce } from "../../common/versions.ts";
 import type { Registration } from "../data/registration.ts";
 import type { RegistryResult, Deregister } from "../commands.ts";
-import { disconnectReason } from "../model.ts";
+import { deposedReason, deposedSession, disconnectReason } from "../model.ts";
 import { isElection } from "../waits.ts";
 import { changeInstance, notRegistered, removeInstance, type Context } from "./change.ts";
 import { lastRenewalOf } from "./keep-alive.ts";
@@ -40,21 +40,18 @@ function mayStillLead({ state }: Context, { instance, dueAt }: Registration, com
   return dueAt > state.now && (command.incarnation === null || instance.session === deposedSession);
 }
 
-const deposedSession = "deposed";
-
 /** The new incarnation makes the leader's next renewal fail. The deadline stays, so nobody is elected before it. */
 function depose(context: Context, registration: Registration): void {
   const { instance, dueAt, via } = registration;
   if (instance.session === deposedSession) return;
   const { leases, checkEnds } = context.state;
   const declared = { ...instance.declared, status: "down" } as const;
-  const reason = "deregistered: the next leader is elected when the lease of this one ends";
   // As for any new incarnation, by which the heaps order equal times.
   leases.release(registration);
   checkEnds.delete(registration.slot);
   registration.connection = 0;
   const changes = { isNewRegistration: true, session: deposedSession, declared };
-  changeInstance(context, registration, changes, { type: "replaced", reason });
+  changeInstance(context, registration, changes, { type: "replaced", reason: deposedReason });
   leases.grant(registration, dueAt, via);
   context.state.noteCheckDeadlines(registration);
   context.state.noteOverrideEnd(registration);

@@ -37,7 +37,7 @@ export function applyPatch(context: Context, command: Patch): RegistryResult {
     return failure(
       "conflict",
       `an operator has drained ${command.id} in service ${command.service}, so this request cannot put it back into use; ` +
-        "run `rollcall undrain`, or send DELETE to the path of its drain",
+        "run `rollcall undrain` of release 2.0 or later, or send DELETE to the path of its drain",
       registration.instance.revision,
     );
   const changed = changedFields(declared, patched);
