@@ -1,7 +1,7 @@
 // `drain` and `undrain` at a member of 1.4.0, which has neither the field `until` nor a DELETE of the drain.
 
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
@@ -13,7 +13,7 @@ import { servedMember } from "../served-member.ts";
 async function olderMember() {
   const { url, member } = await servedMember();
   member.commandVersion = versionBefore("lastingDecisions");
-  const proxy = createServer(async (request, response) => {
+  const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { method = "", url: path = "" } = request;
     const body = await text(request);
     const refuse = (status: number, problem: object): void =>
@@ -33,8 +33,9 @@ async function olderMember() {
     const headers = { "content-type": "application/json" };
     const answer = await fetch(url + path, { method, headers, body: body || null });
     response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(await answer.text());
-  }).listen(0, "127.0.0.1");
-  onTestFinished(() => void proxy.close().closeAllConnections());
+  };
+  const proxy = createServer((request, response) => void respond(request, response)).listen(0, "127.0.0.1");
+  onTestFinished(() => proxy.close().closeAllConnections());
   await once(proxy, "listening");
   const server = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   const run = (line: string) => rollcall(...line.split(" "), "-s", server);
