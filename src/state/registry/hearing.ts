@@ -14,9 +14,9 @@ import { isFailing, isProbe } from "./checks.ts";
 import type { Departure, Hearing, Silence, Wait, PeerFacts } from "./data/holds.ts";
 import type { Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
-import { connectionSession, isNode, type Declaration, type Instance } from "./model.ts";
+import { isElection, connectionSession, isNode, type Declaration, type Instance } from "./model.ts";
 import { addressOf, isOnlySilent } from "./silence.ts";
-import { checkWait, isElection, leaseWait } from "./waits.ts";
+import { checkWait, leaseWait } from "./waits.ts";
 
 /** Only a pause that is this much longer than the one before can be a silence. */
 const pauseFactor = 1.5;

@@ -55,6 +55,11 @@ export interface Override {
   readonly endsAt: number | null;
 }
 
+/** The elections of the Node client and of links. */
+export function isElection({ id, service }: InstanceKey): boolean {
+  return id === "leader" && service.endsWith(":leader");
+}
+
 /** The session of an election's leader that somebody else has deregistered. It stays listed until its lease ends. */
 export const deposedSession = "deposed";
 export const deposedReason = "deregistered: the next leader is elected when the lease of this one ends";

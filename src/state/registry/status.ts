@@ -1,8 +1,7 @@
 /** Why an instance has its status, in words. `statusOf` in `model.ts` decides it. */
 
 import { isFailing, isPending, type Check } from "./checks.ts";
-import { deposedReason, deposedSession, type Drain, type Instance } from "./model.ts";
-import { isElection } from "./waits.ts";
+import { deposedReason, deposedSession, isElection, type Drain, type Instance } from "./model.ts";
 
 /** Why the instance has its status, as the end of a sentence. Null if it has declared that status itself. */
 export function statusCause(instance: Instance): string | null {

@@ -6,7 +6,7 @@ import { isProbe, type ProbeCheck } from "./checks.ts";
 import type { Wait } from "./data/holds.ts";
 import { never, type Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
-import type { InstanceKey } from "./model.ts";
+import { isElection } from "./model.ts";
 
 /** Null without a lease, and once its silence has counted: the instance is then kept as suspect or as down. */
 export function leaseWait(state: RegistryState, registration: Registration): Wait | null {
@@ -17,11 +17,6 @@ export function leaseWait(state: RegistryState, registration: Registration): Wai
   if (suspicion !== null)
     return { kind: "connection", heardAt: suspicion.brokeAt ?? suspicion.lastRenewal, dueAt, ttlMs, member };
   return { kind: isElection(instance) ? "lock" : "lease", heardAt: dueAt - ttlMs, dueAt, ttlMs, member };
-}
-
-/** The elections of the Node client and of links. */
-export function isElection({ id, service }: InstanceKey): boolean {
-  return id === "leader" && service.endsWith(":leader");
 }
 
 /** A held check is probed at least this often, so that it passes again before the hold ends. */

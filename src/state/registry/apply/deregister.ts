@@ -6,8 +6,7 @@
 import { isInForce } from "../../common/versions.ts";
 import type { Registration } from "../data/registration.ts";
 import type { RegistryResult, Deregister } from "../commands.ts";
-import { deposedReason, deposedSession, disconnectReason } from "../model.ts";
-import { isElection } from "../waits.ts";
+import { deposedReason, deposedSession, disconnectReason, isElection } from "../model.ts";
 import { changeInstance, notRegistered, removeInstance, type Context } from "./change.ts";
 import { lastRenewalOf } from "./keep-alive.ts";
 import { checkIncarnation } from "./preconditions.ts";
