@@ -1,9 +1,8 @@
 /** The tokens that are stored in the cluster, and the grants of requests without a token, each with its record. */
 
-import { decode, type FieldReader } from "../../base/lib/message-pack.ts";
-import { fieldsOf, type StateRecord } from "../common/record-format.ts";
+import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { type ChangedRecords, Recorded } from "../common/records.ts";
-import { grantFields, readAnonymous, readGrants, anonymousFields } from "./codec.ts";
+import { grantFields, readGrants, anonymousFields } from "./codec.ts";
 import type { Secret, Token, TokensView, AnonymousGrants } from "./view.ts";
 
 export class TokenRecord extends Recorded {
@@ -61,18 +60,6 @@ export class AnonymousRecord extends Recorded {
 export interface Access {
   readonly tokens: readonly Token[];
   readonly anonymous: AnonymousGrants | null;
-}
-
-/** Without loading the rest of the state. */
-export function accessIn(records: readonly StateRecord[]): Access {
-  const read = <Value>(prefix: string, reader: (fields: FieldReader) => Value): Value[] =>
-    records
-      .filter(([key]) => key.startsWith(prefix))
-      .map(([key, bytes]) => decode(fieldsOf(bytes), key, reader));
-  return {
-    tokens: read("token/", (fields) => TokenRecord.read(fields).token),
-    anonymous: read("tokenless", readAnonymous)[0] ?? null,
-  };
 }
 
 export class StoredTokens implements TokensView {

@@ -4,8 +4,11 @@
  */
 
 import { timeInWords } from "../../base/lib/in-words.ts";
-import type { Access } from "../administration/tokens.ts";
+import { decode, type FieldReader } from "../../base/lib/message-pack.ts";
+import { readAnonymous } from "../administration/codec.ts";
+import { TokenRecord, type Access } from "../administration/tokens.ts";
 import { hasExpired } from "../administration/view.ts";
+import { fieldsOf, type StateRecord } from "../common/record-format.ts";
 import { isInForce } from "../common/versions.ts";
 import { listClockKey, perTermMs, putListClock, readListClock } from "../keyspace/list-clock-key.ts";
 import type { Envelope } from "./commands.ts";
@@ -48,6 +51,20 @@ export function continueAfterRestore(machine: Machine, restoration: Restoration)
   if (access !== undefined) machine.followAccess(access);
   machine.leapAhead(nowMs * revisionsPerMs);
   machine.endSessions();
+}
+
+export type { Access };
+
+/** Reads the tokens and anonymous grants without loading the rest of the state. */
+export function accessIn(records: readonly StateRecord[]): Access {
+  const read = <Value>(prefix: string, reader: (fields: FieldReader) => Value): Value[] =>
+    records
+      .filter(([key]) => key.startsWith(prefix))
+      .map(([key, bytes]) => decode(fieldsOf(bytes), key, reader));
+  return {
+    tokens: read("token/", (fields) => TokenRecord.read(fields).token),
+    anonymous: read("tokenless", readAnonymous)[0] ?? null,
+  };
 }
 
 /** The names of the stored tokens that work in the new cluster. */

@@ -1,7 +1,7 @@
 /** The tokens and anonymous grants that a member had after a backup was made. A restore keeps their revocations. */
 
 import { existsSync } from "node:fs";
-import { accessIn, type Access } from "../../../state/administration/tokens.ts";
+import { accessIn, type Access } from "../../../state/machine/restore.ts";
 import { isAtLeast } from "../../raft/entry.ts";
 import type { EntryId } from "../../raft/types.ts";
 import { StorageRefusal } from "../refusal.ts";
