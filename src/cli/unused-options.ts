@@ -1,5 +1,6 @@
 /** An option is honoured or refused. This refuses the options that a command would otherwise drop. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
 import { usageFailure } from "./exit-codes.ts";
 
@@ -107,8 +108,10 @@ export function refuseSecondValues(command: Command): void {
   for (const option of command.options) {
     let first: unknown;
     command.on(`option:${option.name()}`, (text: unknown) => {
-      const isCollected = typeof command.getOptionValue(option.attributeName()) === "object";
-      if (!isCollected && (first ??= text) !== text)
+      if ((first ??= text) === text) return;
+      const value: unknown = command.getOptionValue(option.attributeName());
+      // One value may be a list too, as that of --rights. It is then all that the option has.
+      if (typeof value !== "object" || isDeepStrictEqual(value, option.parseArg?.(text as string, undefined)))
         command.error(`error: ${option.long} takes one value, and was given twice`);
     });
   }

@@ -137,6 +137,18 @@ test("-A for one instance is refused, and so is a second host, but not the same 
   expect(await names("instances -A")).toEqual(["web/b1"]);
 });
 
+test("a second list of rights is refused, and an option that collects its values takes two", async () => {
+  const { ask } = await cluster();
+  expect(await ask("tokens add shop --rights read --rights write")).toMatchObject({
+    status: 2,
+    noted: expect.stringContaining("--rights takes one value"),
+  });
+  const line = "register web c1 --host 10.0.0.3 --port 80 --tag a --tag b --meta a=1 --meta b=2 -o json";
+  expect(JSON.parse((await ask(line)).printed)).toMatchObject({
+    instance: { tags: ["a", "b"], metadata: { a: "1", b: "2" } },
+  });
+});
+
 test("a name in the place of a verb is answered with the command that shows one", async () => {
   expect(await rollcall("configurations", "app.yaml")).toMatchObject({
     status: 2,
