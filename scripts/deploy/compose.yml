@@ -2,6 +2,7 @@
 # n1 has the usual port of each protocol, n2 has that port + 1, and so on. DNS has no tokens, so it stays on loopback.
 # Set these variables in the file .env, so that every `docker compose` command uses them:
 #
+#   DNS_READS    the services that anyone who reaches DNS may look up, such as default/services, or services for all. Required
 #   HOST_NAME    the name by which clients reach this machine. Default: localhost
 #   PUBLISH_ON   the address of this machine at which the ports are published. Default: all
 #   BACKUPS      a folder for the backups, writable for user 1000. Default: the volume `backups`
@@ -45,8 +46,8 @@ x-environment: &environment
   ROLLCALL_ZOOKEEPER_LISTEN: 0.0.0.0:2181
   ROLLCALL_XDS_LISTEN: 0.0.0.0:7443
   ROLLCALL_DNS_LISTEN: 0.0.0.0:8600
-  # DNS has no tokens. Anyone who reaches its port may look up these services.
-  ROLLCALL_DNS_READS: ${DNS_READS:-default/services}
+  # A default would either show every namespace, or hide services that a running cluster's clients look up.
+  ROLLCALL_DNS_READS: ${DNS_READS:?DNS has no tokens, so say in the file .env what anyone who reaches it may look up. Write DNS_READS=default/services for the namespace default, or DNS_READS=services for all namespaces.}
   # For the health check, and for `rollcall` in the container.
   ROLLCALL_SERVER: https://127.0.0.1:7401
   ROLLCALL_CA_FILE: /etc/rollcall/ca.crt

@@ -35,6 +35,11 @@ test("kubernetes.yaml sets what the chart sets, apart from the optional DNS and 
   ]);
 });
 
+test("compose.yml has no default for what DNS shows, and the manual sets it before the first start", () => {
+  expect(read("compose.yml")).toContain("ROLLCALL_DNS_READS: ${DNS_READS:?");
+  expect(read("../../src/manual/containers.md")).toMatch(/^echo DNS_READS=\S+ >> \.env$[^]*^```sh start$/m);
+});
+
 test("a member takes rollcall.json as it is", () => {
   const file = { path: "rollcall.json", text: read("rollcall.json") };
   expect(readConfig({ flags: {}, env: {}, file }).insecure).toBe("no");
