@@ -20,6 +20,11 @@ export const consulMark = "rollcall.consul";
 /** The metadata key that names the protocol of an instance: see `state/registry/labels.ts`. */
 export const protocolMark = "rollcall.protocol";
 
+/** The instance that the leader of an election holds, in the Node client and in links. */
+export function isElection({ id, service }: { readonly id: string; readonly service: string }): boolean {
+  return id === "leader" && service.endsWith(":leader");
+}
+
 type Pairs = readonly (readonly [key: string, value: string])[];
 
 /** The metadata that a program gave its instance. */

@@ -1,5 +1,6 @@
 import type { Json } from "../../api/types.ts";
 import { registersAgain } from "../../api/diagnosis/service.ts";
+import { isElection } from "../../base/lib/reserved.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { instancePath } from "../../client/cluster/paths.ts";
@@ -35,7 +36,8 @@ export function define(command: Command): void {
       const written = writeInstance(name);
       context.printDone(`${written} deregistered (revision ${response.revision}).`, response, [written]);
       const again = registersAgain(instance);
-      if (again !== null)
+      if (isElection(instance)) note("It stays listed as down until its lease ends. Then the next leader is elected.");
+      else if (again !== null)
         note(
           `${again} Stop the process, or take the instance out of service: ${rollcall} override ${written} --status down --reason WHY`,
         );

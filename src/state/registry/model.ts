@@ -4,7 +4,7 @@
  */
 
 import type { HeldCause } from "../../base/lib/hold-causes.ts";
-import { nodesPlace } from "../../base/lib/reserved.ts";
+import { isElection, nodesPlace } from "../../base/lib/reserved.ts";
 import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
 import { isFailing, isPending, type Check, type ProbeCheck } from "./checks.ts";
 
@@ -53,11 +53,6 @@ export interface Override {
   readonly reason: string;
   /** Cluster time at which the override ends; null for never. */
   readonly endsAt: number | null;
-}
-
-/** The elections of the Node client and of links. */
-export function isElection({ id, service }: InstanceKey): boolean {
-  return id === "leader" && service.endsWith(":leader");
 }
 
 /** The session of an election's leader that somebody else has deregistered. It stays listed until its lease ends. */
@@ -173,7 +168,7 @@ export const plainHealth = {
   held: null,
 } as const satisfies Partial<Instance>;
 
-export { nodesPlace };
+export { isElection, nodesPlace };
 
 export function isSameService(left: Omit<InstanceKey, "id">, right: Omit<InstanceKey, "id">): boolean {
   return left.namespace === right.namespace && left.service === right.service;
