@@ -141,6 +141,12 @@ export async function recordFor(
   const settings = isNamespaceFromUrl && stored ? { ...given, namespace: stored.settings.namespace } : given;
   const hasExported = stored?.hasExported === true || Object.keys(settings.exports).length > 0;
   if (stored === null) {
+    const { kind, path } = parseAddress(settings.url);
+    // A link that exists keeps its URL, in which this name stands for `public`.
+    if (kind === "nacos" && path === "default")
+      throw new LinkError(
+        "A link cannot read the Nacos namespace whose id is default. If you mean the namespace public, end the URL with /public.",
+      );
     const { source } = await registry.call({
       method: "GET",
       path: servicesPath(linksNamespace),

@@ -122,6 +122,17 @@ test("a copy is known by the digest that an earlier release made of all its fiel
   expect(ledger.has(entry({ details: { desc: "d" }, extras: { use: "u", effect: "" } }))).toBe(true);
 });
 
+test("a new link does not take the namespace default for public, and a stored link keeps its URL", async () => {
+  const { registry } = linkContext((await serve()).url, "old");
+  const { signal } = new AbortController();
+  const settings = { ...defaultSettings, url: "nacos://10.0.0.5/default" };
+  await expect(recordFor(registry, "old", settings, signal)).rejects.toThrow("end the URL with /public");
+
+  const stored = { settings, mark: "old@c", keysDirection: "in", hasExported: false } as const;
+  await createRecord(registry, "old", stored, signal);
+  expect(await recordFor(registry, "old", settings, signal)).toMatchObject(stored);
+});
+
 test("the namespace here defaults to that of the URL, unless the link exists with another", async () => {
   const { registry } = linkContext((await serve()).url, "old");
   const { signal } = new AbortController();
