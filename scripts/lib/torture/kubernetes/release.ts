@@ -24,6 +24,8 @@ export interface Plan {
   readonly values: readonly string[];
 }
 
+const dnsReads = "dnsReads=services";
+
 export class Release {
   readonly namespace: Namespace;
   /** For the certificates and the token. */
@@ -48,7 +50,9 @@ export class Release {
     const own = [
       `image=${old?.image ?? image}`,
       `members=${this.members}`,
-      "gateways={consul,nacos,etcd,zookeeper,dns},dnsReads=services",
+      "gateways={consul,nacos,etcd,zookeeper,dns}",
+      // The schema of an earlier chart refuses this value.
+      ...(old === undefined ? [dnsReads] : []),
       "backups.storage=1Gi",
     ];
     const source = old === undefined ? join(root, chart) : await this.#chartOf(old.name);
@@ -71,7 +75,7 @@ export class Release {
       "rollcall",
       join(root, chart),
       "--reuse-values",
-      ...asFlags(values),
+      ...asFlags([dnsReads, ...values]),
     );
   }
 
