@@ -143,8 +143,8 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   drainSurvives: {
     name: "a new registration ends a drain",
-    file: "state/registry/apply/register.ts",
-    find: "namesProcess && session !== before.session ? null : before.drain",
+    file: "state/registry/apply/decisions.ts",
+    find: "namesProcess && session !== before.session ? drainOfNextProcess(before.drain) : before.drain",
     replace: "null",
     caughtBy: "Nacos gRPC",
     error: /after the reconnect: expected \[ 'up' \]/,

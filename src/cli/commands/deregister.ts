@@ -36,7 +36,8 @@ export function define(command: Command): void {
       const written = writeInstance(name);
       context.printDone(`${written} deregistered (revision ${response.revision}).`, response, [written]);
       const again = registersAgain(instance);
-      if (isElection(instance)) note("It stays listed as down until its lease ends. Then the next leader is elected.");
+      if (isElection(instance))
+        note("It stays listed as down until its lease ends. Then the next leader is elected.");
       else if (again !== null)
         note(
           `${again} Stop the process, or take the instance out of service: ${rollcall} override ${written} --status down --reason WHY`,

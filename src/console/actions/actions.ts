@@ -271,7 +271,8 @@ function drainActions(
     meaning: `Clients send no new requests to ${counted(shown.length, "instance")}, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop these instances. They stay drained after a restart, until you undrain them.`,
     fields: ["reason"],
     right: "write",
-    calls: ({ reason }) => shown.map((one) => drainCall(one, reason)),
+    calls: ({ reason }) =>
+      shown.filter(({ override }) => override?.status !== "up").map((one) => drainCall(one, reason)),
     command: ({ reason }) => ["drain", ...flags, ...reasonOf(reason)],
     shortfalls: () => present().filter(isOpen).map(stillInWords),
   };

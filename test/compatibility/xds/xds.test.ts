@@ -134,7 +134,7 @@ test("programs in four languages only lose calls to killed providers, while prov
     const added = await list(name);
     await allSee(name);
     const [oldest, ...others] = provided;
-    await write(running(), "POST", `p${number - 2}/drain`, { waitMs: 10_000 });
+    await write(running(), "POST", `p${number - 2}/drain`, { until: "restart", waitMs: 10_000 });
     oldest?.stop();
     await write(running(), "DELETE", `p${number - 2}`, {});
     provided = [...others, added];

@@ -81,7 +81,7 @@ test("a machine's drain includes the instances that are down, because they may c
   const idsOf = (action: typeof drain) =>
     action?.calls(input).map(({ path }) => /instances\/([^/]+)/.exec(path)?.[1]);
   expect([idsOf(drain), idsOf(undrain)]).toEqual([
-    ["up", "failing", "declared-down", "draining", "kept"],
+    ["up", "failing", "declared-down", "draining"],
     ["draining"],
   ]);
   expect(undrain?.command(input)).toEqual(["undrain", "--host", "10.0.0.7", "-n", "team-a"]);

@@ -38,6 +38,7 @@ const one = "/v1/services/{service}/instances/{id}";
 const before: Readonly<Record<string, string>> = {
   [`DELETE ${one}/override`]: `PUT ${one}/override`,
   [`GET ${one}/drain`]: `POST ${one}/drain`,
+  [`DELETE ${one}/drain`]: `POST ${one}/drain`,
   "POST /v1/tokens/{name}/rotate": "POST /v1/tokens",
   "GET /v1/logins": "POST /v1/login",
   "GET /v1/anonymous": "PUT /v1/anonymous",

@@ -56,6 +56,7 @@ function instanceWrites(): readonly Write[] {
       present,
     ),
     http("native", `POST ${path}/drain`, { names, body: { reason: "why", waitMs: 0 } }, present),
+    http("native", `DELETE ${path}/drain`, { names }, present),
     override,
     http("native", `DELETE ${path}/override`, { names }, override),
     http("native", `DELETE ${path}`, async (at) => ({
