@@ -60,9 +60,13 @@ rollcall_install() {
   trap - EXIT INT TERM
 }
 
+# npm puts this folder first in PATH. Until the dependencies are installed again, it can hold the Node of another commit.
+rollcall_bin="$ROOT/node_modules/.bin"
+PATH="${PATH//"$rollcall_bin:"/}"
+
 rollcall_node="$(node --version 2>/dev/null)" || rollcall_fail "needs Node 26 or newer, and this machine has no Node that runs."
 rollcall_major="${rollcall_node%%.*}"
 [ "${rollcall_major#v}" -ge 26 ] || rollcall_fail "needs Node 26 or newer, and this is ${rollcall_node#v}."
 
 rollcall_is_installed || rollcall_install
-export PATH="$ROOT/node_modules/.bin:$PATH"
+export PATH="$rollcall_bin:$PATH"
