@@ -1,5 +1,6 @@
 // Part of the build: restarts a member of the built program, which writes the files of src/cli/startup/code-cache.ts.
 // The package works without them, so a failure is only a warning.
+// The argument is the package's folder, by default the checkout.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -11,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { gatewaysWithPort } from "../src/base/config/gateways.ts";
 import { cacheSuffix } from "../src/cli/startup/code-cache.ts";
 
-const built = join(import.meta.dirname, "../dist/cli");
+const built = join(process.argv[2] ?? join(import.meta.dirname, ".."), "dist/cli");
 const data = mkdtempSync(join(tmpdir(), "rollcall-build-"));
 const signal = AbortSignal.timeout(120_000);
 
