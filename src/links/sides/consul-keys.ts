@@ -21,9 +21,6 @@ const pairs = z.array(
 /** Consul limits both a value and a transaction to 512 KiB, and base64 makes the value a third longer. */
 const transactionBytesMax = 256 * 1_024;
 
-/** Node has it, and TypeScript does not know it yet. */
-const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => object };
-
 export class ConsulKeysSide implements KeySide {
   readonly name: string;
   readonly isHome: boolean;
@@ -80,7 +77,7 @@ export class ConsulKeysSide implements KeySide {
         const path = this.#api.path(`kv/${pathOf(value.name)}`, query);
         return this.#api.http.write({ method: "PUT", path, body: value.bytes, signal });
       }
-      const content = { Value: value.bytes.toString("base64"), Flags: rawJSON(value.facts) };
+      const content = { Value: value.bytes.toString("base64"), Flags: JSON.rawJSON(value.facts) };
       return this.#apply(
         { Verb: "cas", Key: value.name, Index: Number(present?.version ?? 0), ...content },
         signal,

@@ -1,6 +1,6 @@
 /**
- * The HTTP proxy between a member and its issuers, from the usual variables. Node reads them itself only from 22.21 on,
- * and then for the requests between members too.
+ * The HTTP proxy between a member and its issuers, from the usual variables. Node's `proxyEnv` would not do, because its
+ * `NO_PROXY` takes no networks.
  */
 
 import { once } from "node:events";

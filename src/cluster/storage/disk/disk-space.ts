@@ -56,7 +56,7 @@ export class NodeDiskVolume implements DiskVolume {
   }
 }
 
-/** Blocks count in `frsize`, which older versions of Node lack. On Docker Desktop's bind mounts, `bsize` is 256 times that. */
+/** Blocks count in `frsize`, which Node 26.0 lacks. On Docker Desktop's bind mounts, `bsize` is 256 times that. */
 export function freeBytesIn({
   bavail,
   bsize,
