@@ -96,7 +96,7 @@ test("every way to aim a probe needs the right check", async () => {
   }
 });
 
-test("an operator's drain outlasts what the process says, and ends with the operator's patch", async () => {
+test("an operator's drain outlasts what the process says, and ends with an undrain", async () => {
   const { ask, get, register } = await serve();
   await register("a1");
   await ask("POST", `${path}/drain`, { body: { reason: "repair" } });
@@ -106,7 +106,7 @@ test("an operator's drain outlasts what the process says, and ends with the oper
     status: "draining",
     statusReason: "drained: repair",
   });
-  expect((await ask("PATCH", path, { body: { status: "up" } })).json.instance.status).toBe("up");
+  expect((await ask("DELETE", `${path}/drain`)).json.instance.status).toBe("up");
 });
 
 test("a process that drains itself is up when it registers again", async () => {

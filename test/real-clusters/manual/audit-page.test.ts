@@ -9,7 +9,7 @@ test("the audit trail is as the manual says, and a backup has it and the hashes 
   expect(await actions("--kind tokens")).toEqual(["token.add"]);
   expect(await actions("--by shop --since 7d")).toEqual(["key.delete", "key.write"]);
   expect(await actions("--since 2999-01-01")).toEqual([]);
-  await page.run("rollcall backup saved && rollcall restore saved --data restored --id m1");
+  await page.run("rollcall backup saved && rollcall restore saved --data restored --id m1 --keep-tokens all");
   expect(await page.run("rollcall inspect restored")).toMatch(/token: 1\n +trailblock: 1\n/);
   // LevelDB compresses its tables, so the records are searched and not the files.
   const { search } = await readFolder((await page.run("realpath restored")).trim());

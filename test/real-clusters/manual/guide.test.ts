@@ -52,7 +52,10 @@ test("an operator who follows the guide keeps an instance through restarts, a lo
   await restart();
   await expect.poll(() => site.run("rollcall inspect /var/backups/rollcall/n2-*.backup", "n2")).not.toBe("");
   expect(
-    await site.run("rollcall restore /var/backups/rollcall/n2-*.backup --data again --id n1", "n2"),
+    await site.run(
+      "rollcall restore /var/backups/rollcall/n2-*.backup --data again --id n1 --keep-tokens none",
+      "n2",
+    ),
   ).toContain("Restored");
   expect(await site.run("rollcall usage")).toContain("cart");
   await site.run("rollcall register later l1 --host 10.0.0.8 --port 80 --ttl 1h");

@@ -235,7 +235,10 @@ test.each(
       if (clients !== "today" || !String(error).includes("It is not known wh")) throw error;
     });
     expect(await rollcall("instances web --status any")).toContain("draining");
-    await rollcall("undrain web a1");
+    // The undrain of an earlier release is a patch of the status, as providers send it too.
+    const refusal = await rollcall("undrain web a1").then(() => "", String);
+    expect(refusal).toMatch(members === "today" ? /`rollcall undrain` of release 2.0/ : /^$/);
+    await command(today.program, "--server", clientUrl, "undrain", "web/a1");
     await rollcall("override web a1 --weight 3 --reason test");
     await rollcall("settings web --max-expired 20");
     const questions = "explain web,history web,services,namespaces,members,check ready,wait leader";

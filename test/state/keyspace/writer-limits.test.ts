@@ -19,7 +19,7 @@ function withTwoTeams(): Harness {
       { kind: "grantLease", id: team, ttlMs: 9_000, atEnd: "delete", data: bytes("") },
       { by: team },
     );
-    const instance = describedInstance(`${team}-web/1`, bytes("h:1"));
+    const instance = describedInstance(`${team}-web/1`, bytes("h:1"), 1n);
     harness.ok(transaction([put(`${team}-web/1`, "h:1", { lease: team, instance })]));
   }
   return harness;
