@@ -113,7 +113,7 @@ test.for(providers)("no decision ends without an operator: $title", async ({ pro
       const fault = isDecided
         ? "a decision has ended without an operator"
         : "an instance is out without a decision";
-      expect({ isUp, fault }).toEqual({ isUp: !isDecided, fault });
+      expect(isUp, fault).toBe(!isDecided);
     }
   });
 });

@@ -26,7 +26,9 @@ export async function runPlanted(
     execFile("npm", ["run", "unit", "--", ...args], { cwd: root, env }, done).stdin?.end();
   });
   const failures = [...output.matchAll(/^ FAIL .* > .*\n([^]*?)^(?: ❯ |⎯)/gm)].map(([, text]) => text);
-  return { failures: failures.join(""), output };
+  // A property reports the failed assertion as its cause.
+  const causes = output.match(/^Caused by: .*\n/gm) ?? [];
+  return { failures: [...failures, ...causes].join(""), output };
 }
 
 export async function unitTestFinds({ name, unitTest }: Mutant): Promise<boolean> {
