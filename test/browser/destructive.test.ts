@@ -64,7 +64,8 @@ const button = (page: Page, name: string) => page.getByRole("button", { name, ex
 function onInstance(title: string, fields: Readonly<Record<string, string>> = {}) {
   const open: Steps = async (page) => {
     await page.getByRole("button", { name: /^a1/ }).click();
-    await page.getByRole("radio", { name: title, exact: true }).check();
+    // The radio button itself is invisible, and one pixel wide.
+    await page.locator("label", { has: page.getByRole("radio", { name: title, exact: true }) }).click();
     for (const [label, text] of Object.entries(fields))
       await page.getByRole("dialog").getByLabel(label, { exact: true }).fill(text);
   };

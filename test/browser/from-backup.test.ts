@@ -17,8 +17,8 @@ test("the console of a backup shows its instances, and says that it is a backup"
   });
   await rollcall(["backup", file, "--server", member.clientUrl]);
   const { url, token } = await servedBackup(file);
-  // Opened last, so that it closes before its server does.
-  const page = await openPage(context);
+  // Opened last, so that it closes before its server does. Its requests fail until it has the token.
+  const page = await openPage(context, { mayFail: true });
   await page.goto(url);
   await page.getByLabel("Token", { exact: true }).fill(token);
   await page.getByRole("button", { name: "Log in" }).click();
