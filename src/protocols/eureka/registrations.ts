@@ -41,8 +41,8 @@ export async function register(call: HttpCall): Promise<HttpResponse> {
   // An override wins over a drain, which a provider must neither undo nor prevent by registering.
   const mayKeepUp = instance.drain === null && isOperator(call, key);
   const wanted = overriddenStatus === "up" && !mayKeepUp ? null : overriddenStatus;
-  if (isOver || (!hasOverriddenStatus(instance) && wanted !== null))
-    await overrideStatusOf(call, key, isOver && !created ? null : wanted, overrideReason);
+  const isNew = !hasOverriddenStatus(instance) && wanted !== null && !wouldChangeOperatorsOverride(call, key);
+  if (isOver || isNew) await overrideStatusOf(call, key, isOver && !created ? null : wanted, overrideReason);
   return registered;
 }
 
@@ -134,7 +134,7 @@ export async function setStatus(call: HttpCall): Promise<HttpResponse> {
 export async function removeStatusOverride(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
   const present = call.caller.view.instance(key);
-  if (!isOperator(call, key) && !hasOverriddenStatus(present))
+  if (!mayOverride(call, key) && !hasOverriddenStatus(present))
     return call.query.has("value") ? reportOwnStatus(call, key) : endOwnDrain(await asProvider(call), key);
   const operator = await asOperator(call);
   if (!mayOverride(call, key))
@@ -149,13 +149,14 @@ export async function removeStatusOverride(call: HttpCall): Promise<HttpResponse
   return endOwnDrain(operator, key);
 }
 
-/** A provider may have `operate` too, or the cluster no tokens. It never replaces a status that was set in Rollcall. */
 function mayOverride(call: HttpCall, key: InstanceKey): boolean {
-  if (!isOperator(call, key)) return false;
-  const present = call.caller.view.instance(key);
-  return (
-    present === null || !hasOverriddenStatus(present) || hasEurekaOverride(present) || !isProvider(call, key)
-  );
+  return isOperator(call, key) && !wouldChangeOperatorsOverride(call, key);
+}
+
+/** A provider may have `operate` too, or the cluster no tokens. It never changes an override that was set in Rollcall. */
+function wouldChangeOperatorsOverride(call: HttpCall, key: InstanceKey): boolean {
+  const reason = call.caller.view.instance(key)?.override?.reason ?? overrideReason;
+  return reason !== overrideReason && isProvider(call, key);
 }
 
 function isProvider({ caller: { view, ownNames } }: HttpCall, key: InstanceKey): boolean {

@@ -404,6 +404,24 @@ test("without tokens, no request of Eureka's API replaces a status that an opera
   ]);
 });
 
+test("without tokens, a provider's status leaves an operator's weight as it is, with its reason and its end", async () => {
+  const { url, ask, get } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
+  const send = (method: string, path: string, body: string | null = null) =>
+    fetch(`${url}/eureka/apps/WEB${path}`, { method, body });
+  const register = (overriddenStatus: string) =>
+    send("POST", "", JSON.stringify({ instance: { ...web, instanceId: "a", overriddenStatus } }));
+  const shown = async () => (await get("/v1/services/web/instances/a")).json.instance;
+  await register("UNKNOWN");
+  const override = { weight: 7, reason: "larger machine" };
+  await ask("PUT", "/v1/services/web/instances/a/override", { body: { ...override, endsInMs: 60_000 } });
+  const kept = { ...override, endsInMs: expect.any(Number) };
+  await register("OUT_OF_SERVICE");
+  await send("PUT", "/a/status?value=OUT_OF_SERVICE");
+  expect(await shown()).toMatchObject({ status: "draining", override: kept });
+  await send("DELETE", "/a/status?value=UP");
+  expect(await shown()).toMatchObject({ status: "up", override: kept });
+});
+
 test.each([
   ["with operate", [aToken("team", { write: ["services"], operate: ["services"] })]],
   ["without tokens", null],
