@@ -27,7 +27,7 @@ test("it shows whom it waits for, and ends when that consumer has fetched the ch
     return clients(query);
   };
   const { status, printed, noted } = await rollcall("drain", "web/a1", "-s", url);
-  expect(noted).toMatch(/^Waiting up to \d+.* for 1 consumer to poll web again: eureka at 127\.0\.0\.1/);
+  expect(noted).toMatch(/^Waiting up to \d+.* for 1 consumer to poll web again: eureka at 127\.0\.0\.1/m);
   expect([status, printed]).toEqual([0, "web/a1 is draining, and all consumers know (revision 2).\n"]);
 });
 
@@ -73,4 +73,12 @@ test("drain --host fails if it cannot look at the consumers of an instance that 
     status: 1,
     noted: expect.stringContaining("It is not known whether consumers"),
   });
+});
+
+test("a drain that does not say when it ends first says that a restart does not end it", async () => {
+  const { url } = await polled();
+  const noted = async (...flags: string[]) =>
+    (await rollcall("drain", "web/a1", "--wait", "1ms", ...flags, "-s", url)).noted;
+  expect(await noted()).toMatch(/^A restart does not end a drain/);
+  expect(await noted("--until", "restart")).not.toContain("A restart does not end");
 });
