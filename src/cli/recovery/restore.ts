@@ -103,7 +103,7 @@ async function restore(command: Command, paths: readonly string[], options: Opti
       : `The member's old data is kept in ${resolve(keptIn)}.`,
     nextStepInWords(target),
     "",
-    lossesInWords + tokensInWords(tokens, choice),
+    lossesInWords + tokensInWords(tokens, choice !== null && options.keepTokens === undefined),
   ];
   context.printDone(lines.join("\n"), { ...restored, survivors });
 }
@@ -148,8 +148,8 @@ These are missing if they were added later, and have their old values if they we
 Later removals of these are undone. Tokens that were added later are missing.`;
 
 /** With `-o json` all are listed. */
-function tokensInWords(tokens: readonly string[], choice: TokenChoice | null): string {
+function tokensInWords(tokens: readonly string[], followOldData: boolean): string {
   if (tokens.length === 0) return "";
-  const how = choice?.knownAt ? "as the old data last had them" : "with the secrets and grants of this state";
+  const how = followOldData ? "as the old data last had them" : "with the secrets and grants of this state";
   return `\n\nThese tokens are valid, ${how}:\n  ${someOf(tokens)}`;
 }

@@ -16,6 +16,8 @@ export interface TokenOptions {
   readonly tokensFrom?: string;
 }
 
+const afterEveryEntry = { term: Number.MAX_SAFE_INTEGER, index: 0 };
+
 /** Null if there is nothing to choose. Throws unless a later state or the operator says which tokens still count. */
 export async function chooseTokens(
   backup: Source,
@@ -24,7 +26,9 @@ export async function chooseTokens(
   { keepTokens, tokensFrom = ownFolder }: TokenOptions,
 ): Promise<TokenChoice | null> {
   const names = namesIn(saved);
-  if (keepTokens !== undefined) return { access: named(saved, keepTokens), knownAt: null };
+  // Another member's data may revoke some of `all`, but must not add to a list.
+  if (keepTokens === "all") return { access: saved, knownAt: null };
+  if (keepTokens !== undefined) return { access: named(saved, keepTokens), knownAt: afterEveryEntry };
   if (names.length === 0) return null;
   const later = await readLaterAccess(backup, existsSync(tokensFrom) ? dataOf(tokensFrom) : tokensFrom);
   collectGarbage();
@@ -43,7 +47,6 @@ function namesIn({ tokens, anonymous }: Access): readonly string[] {
 }
 
 function named(saved: Access, list: string): Access {
-  if (list === "all") return saved;
   const kept = list === "none" ? [] : list.split(",").map((name) => name.trim());
   const names = namesIn(saved);
   const unknown = kept.find((name) => !names.includes(name));

@@ -56,6 +56,20 @@ test("what was revoked after the backup stays revoked, although the first member
   expect(await admitted()).toEqual(["kept", "new secret"]);
 });
 
+test("a list of tokens at one member wins over the old data of the others", async () => {
+  const { cluster, backup, must, stop, admitted } = await site();
+  await stop();
+  for (const { id, settings } of cluster.members)
+    await must(
+      "restore",
+      backup,
+      "--data",
+      settings.dataFolder,
+      ...(id === "n3" ? ["--keep-tokens", "kept"] : []),
+    );
+  expect(await admitted()).toEqual(["kept"]);
+});
+
 test("without the old data, a restore changes nothing until the operator names the tokens that may work", async () => {
   const { cluster, backup, run, must, stop, admitted } = await site();
   await stop();

@@ -13,7 +13,7 @@ export { accessIn, type Access };
 export interface TokenChoice {
   /** The backup's tokens are removed, unless they are in here. */
   readonly access: Access;
-  /** The last log entry of the folder that they come from. Null if the operator has named them. */
+  /** Up to which log entry this knows of revocations, or null. The member that knows most begins the new cluster. */
   readonly knownAt: EntryId | null;
 }
 
