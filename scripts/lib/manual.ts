@@ -8,9 +8,6 @@ import { languageOf, manualAddress, type Manual, type ManualPage } from "../../s
 
 const folder = fileURLToPath(new URL("../../src/manual/", import.meta.url));
 
-/** These only lead readers of the repository from an old address to the pages that have its text. */
-export const signposts = ["operations.md", "secured-cluster.md"];
-
 /** Provides the module `virtual:manual`. */
 export const manualPlugin: Plugin = {
   name: "manual",
@@ -20,7 +17,7 @@ export const manualPlugin: Plugin = {
 };
 
 export function renderManual(): Manual {
-  const files = readdirSync(folder).filter((file) => file.endsWith(".md") && !signposts.includes(file));
+  const files = readdirSync(folder).filter((file) => file.endsWith(".md"));
   const pages = files.map((file) => renderPage(nameOf(file), readFileSync(folder + file, "utf8")));
   // The headings and links of the index are the table of contents.
   const [, ...parts] = readFileSync(`${folder}README.md`, "utf8").split(/^## /m);

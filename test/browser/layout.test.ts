@@ -2,7 +2,6 @@
 
 import { readdirSync } from "node:fs";
 import { expect, test } from "vitest";
-import { signposts } from "../../scripts/lib/manual.ts";
 import { configurationPath } from "../../src/api/configurations.ts";
 import { writeRoute, type Route } from "../../src/console/route.ts";
 import { linkContext, startLink } from "../links/in-process.ts";
@@ -108,7 +107,7 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
   await visit("first-steps", { namespace: "empty" }, "Register your first instance");
   await visit("manual", { page: "manual" }, "Rollcall manual");
   for (const file of readdirSync(new URL("../../src/manual", import.meta.url)).filter(
-    (name) => name !== "README.md" && !signposts.includes(name),
+    (name) => name !== "README.md",
   )) {
     const name = file.replace(/\.md$/, "");
     await page.goto(`${member.clientUrl}/${writeRoute({ page: "manual", item: [name] })}`);

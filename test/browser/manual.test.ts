@@ -33,14 +33,6 @@ test("the link of a problem opens its section, and so does a link from there", a
   await expect.poll(() => topOf("Add a member")).toBeCloseTo(16, -1);
 });
 
-test("the address of a section in an earlier release opens its present page", async (context) => {
-  const page = await openPage(context);
-  await page.goto(`${getCluster().member("n1").clientUrl}/#/manual/operations/scheduled-backups`);
-  const heading = page.getByRole("heading", { name: "Scheduled backups" });
-  await expect.poll(async () => (await heading.boundingBox())?.y).toBeCloseTo(16, -1);
-  await expectShown(page.locator("[aria-current=page]", { hasText: "Backups" }));
-});
-
 test("a page in Chinese is reached by a link, by the address of a section, and by a search", async (context) => {
   const page = await openPage(context);
   const { clientUrl } = getCluster().member("n1");

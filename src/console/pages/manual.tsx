@@ -4,7 +4,6 @@ import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { languageOf, manualAddress, type Manual, type ManualPage as Page } from "../../base/lib/manual.ts";
 import type { App } from "../app.ts";
 import { findSections, sectionsOf } from "../manual/manual-search.ts";
-import { presentAddress } from "../manual/moved-sections.ts";
 
 /** Kept, so that the way back finds the page at its full height. */
 let loaded: Manual | null = null;
@@ -23,7 +22,7 @@ export function ManualPage({ app }: { readonly app: App }) {
   if (loaded === null)
     return <p class="quiet">{hasFailed ? "The member did not send the manual. Reload this page." : ""}</p>;
   const { item, search } = app.route;
-  const [name, anchor] = presentAddress(item[0] ?? "", item[1] ?? "");
+  const [name = "", anchor = ""] = item;
   const page = loaded.pages.find((one) => one.name === name);
   return (
     <div class="manual">
