@@ -37,7 +37,6 @@ test("everything that earlier releases offer is still offered, and needs no more
 
 test.each([
   ["a schema", /\bTokenRequest"/g, 'NewToken"', "TokenRequest: object"],
-  ["a deprecated schema", '"BatchChanged"', '"Other"', "BatchChanged: object"],
   ["an operation", '"applyBatch"', '"other"', "POST /v1/batch is called batch.applyBatch"],
   ["a tag", '["batch"]', '["other"]', "POST /v1/batch is called batch.applyBatch"],
   ["a security scheme", '"bearer":', '"other":', "security scheme bearer"],

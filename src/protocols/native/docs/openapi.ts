@@ -71,7 +71,7 @@ export function* openApiDocument(more: readonly Endpoint[] = []): Steps<Json> {
     },
     paths,
     components: {
-      schemas: { ...components.schemas, ...underFormerNames(components.schemas) },
+      schemas: components.schemas,
       headers: {
         ...Object.fromEntries(
           Object.entries(responseHeaders).map(([name, { type, description }]) => [
@@ -86,22 +86,6 @@ export function* openApiDocument(more: readonly Endpoint[] = []): Steps<Json> {
       },
     },
   };
-}
-
-/** Released names of schemas, with their present names. Programs use them as types of their generated clients. */
-const formerNames: Readonly<Record<string, string>> = {
-  BatchChanged: "BatchRegistrationChanged",
-  BatchDeregistered: "BatchRegistrationRemoved",
-};
-
-/** These are copies, because OpenAPI Generator makes no type for a schema that is only a reference. */
-function underFormerNames(schemas: Json): Json {
-  return Object.fromEntries(
-    Object.entries(formerNames).map(([former, present]) => [
-      former,
-      { ...(schemas[present] as Json), deprecated: true, description: `Use ${present} instead.` },
-    ]),
-  );
 }
 
 function operation(

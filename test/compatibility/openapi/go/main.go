@@ -58,9 +58,6 @@ func main() {
 	}
 }
 
-// Deprecated names still compile.
-var _ = []any{api.BatchChanged{}, api.BatchDeregistered{}}
-
 func kindOf(result api.BatchResultsResultsInner) string {
 	switch {
 	case result.BatchRegistered != nil:

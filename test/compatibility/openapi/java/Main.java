@@ -47,8 +47,6 @@ public class Main {
             .op(BatchOperationsInnerOneOf2.OpEnum.DEREGISTER).service("echo-batch").id(id)),
         new BatchOperationsInner(new BatchOperationsInnerOneOf3()
             .op(BatchOperationsInnerOneOf3.OpEnum.RENEW).service("echo-batch").id("unknown"))));
-    @SuppressWarnings("deprecation")
-    var deprecatedNamesStillCompile = List.of(BatchChanged.class, BatchDeregistered.class);
     String line = "batch";
     for (var result : new BatchApi(client).applyBatch(batch, null, null).getResults()) {
       line += " " + kindOf(result.getActualInstance());

@@ -38,7 +38,6 @@ kinds = {
     api.BatchRenewed: "renewed",
     api.BatchRegistrationRemoved: "removed",
 }
-assert api.BatchChanged and api.BatchDeregistered, "deprecated names still exist"
 batch = api.Batch(operations=[api.BatchOperationsInner(one) for one in operations])
 results = [one.actual_instance for one in api.BatchApi(client).apply_batch(batch).results]
 print("batch", *(kinds.get(type(result)) or result.code for result in results))
