@@ -69,7 +69,7 @@ export interface ListenerList {
   readonly current: number;
   /** Null if that is not known, because a member is silent. */
   readonly allCurrent: boolean | null;
-  /** The members that did not respond, have just restarted, or run a release that does not report listeners. */
+  /** The members that did not respond, or have just restarted. */
   readonly silentMembers: readonly string[];
   /** Those without the present version come first. */
   readonly listeners: readonly ConfigurationListener[];
@@ -98,7 +98,7 @@ export function listenersInWords({ total, current, silentMembers }: ListenerList
 }
 
 export function silenceInWords(members: readonly string[]): string {
-  return `${members.join(", ")} did not respond, just restarted, or ${members.length === 1 ? "runs" : "run"} an older release`;
+  return `${members.join(", ")} did not respond, or just restarted`;
 }
 
 export function listenerVersionInWords({ md5, back }: ConfigurationListener): string {

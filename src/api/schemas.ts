@@ -241,9 +241,7 @@ export const drained = z
       .array(memberId)
       .optional()
       .describe("Members that still have watches without the change, or that could not be asked."),
-    polling: polling
-      .optional()
-      .describe("Absent if the instance has left meanwhile, and in earlier releases."),
+    polling: polling.optional().describe("Absent if the instance has left meanwhile."),
   })
   .meta({ id: "Drained" });
 
@@ -343,10 +341,7 @@ const counts = z.strictObject({
   draining: z.int().describe("Instances with the status `draining`."),
   down: z.int().describe("Instances with the status `down`."),
   suspect: z.int().describe("Suspect instances, whatever their status."),
-  outOfService: z
-    .int()
-    .optional()
-    .describe("Those of `down` whose status an operator has overridden. Earlier releases leave it out."),
+  outOfService: z.int().optional().describe("Those of `down` whose status an operator has overridden."),
 });
 
 export const services = z
@@ -540,7 +535,9 @@ export const holds = z
   .strictObject({
     mode: z
       .enum(["on", "off", "unavailable"])
-      .describe("`off`: by an operator. `unavailable`: until every member runs a release with holds."),
+      .describe(
+        "`off`: by an operator. `unavailable`: a new cluster of 1.4.0 has not had all its members yet.",
+      ),
     holds: z
       .array(
         z.strictObject({
@@ -566,7 +563,7 @@ export const holds = z
             )
             .optional()
             .describe(
-              "The same for each namespace that the token may see. Absent while members of 1.1.0 remain: the hold then covers all namespaces.",
+              "The same for each namespace that the token may see. If absent, the hold covers all namespaces.",
             ),
         }),
       )
@@ -609,7 +606,7 @@ const memberSetup = z.strictObject({
         .string()
         .optional()
         .describe(
-          "Covers the secrets of all its tokens together. Only for a token that may operate `cluster`. Earlier releases leave it out.",
+          "Covers the secrets of all its tokens together. Only for a token that may operate `cluster`. Members of 1.4.0 leave it out.",
         ),
     })
     .optional()
@@ -718,11 +715,11 @@ export const cluster = z
       .enum(["kubernetes", "container", "systemd"])
       .optional()
       .describe("Where the responding member runs. Absent if that is not known."),
-    expiry: holds.optional().describe("As in /v1/holds. Earlier releases leave it out."),
+    expiry: holds.optional().describe("As in /v1/holds."),
     requests: recentRequests
       .optional()
       .describe("At the responding member. Only for a token that may read `cluster`."),
-    setup: memberSetup.optional().describe("Of the responding member. Earlier releases leave it out."),
+    setup: memberSetup.optional().describe("Of the responding member."),
     asked: z
       .array(
         z.strictObject({
@@ -738,7 +735,7 @@ export const cluster = z
         }),
       )
       .optional()
-      .describe("The other members that the header `Rollcall-Ask` names, except those of earlier releases."),
+      .describe("The other members that the header `Rollcall-Ask` names."),
   })
   .meta({ id: "Cluster" });
 

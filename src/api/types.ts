@@ -11,9 +11,6 @@ export type Frozen<Value> = Value extends object
 /** An optional field may also be `undefined`, which `JSON.stringify` leaves out. */
 export type Json<Name extends keyof typeof schemas> = Frozen<z.output<(typeof schemas)[Name]>>;
 
-/** Members of earlier releases leave these fields out, so a client must work without them. */
-type MayLack<Value, Field extends keyof Value> = Omit<Value, Field> & Partial<Pick<Value, Field>>;
-
 export type InstanceJson = Json<"instance">;
 export type HeldJson = NonNullable<InstanceJson["held"]>;
 export type CheckState = Json<"checkState">;
@@ -33,16 +30,8 @@ export type MemberSetup = NonNullable<Json<"cluster">["setup"]>;
 export type Election = Json<"activity">["elections"][number];
 export type Explanation = Json<"explanation">["instances"][number];
 export type ReadinessCheck = Json<"cluster">["checks"][number];
-
-export type ClusterMember = MayLack<
-  Json<"cluster">["members"][number],
-  "diskWriteMs" | "eventLoopLagMs" | "peerTls" | "canStop"
->;
-export type Cluster = MayLack<Omit<Json<"cluster">, "members">, "checks" | "weaknesses"> & {
-  readonly members: readonly ClusterMember[];
-};
-export type AuditEntry = MayLack<Json<"auditEntry">, "count" | "firstAt">;
-export type LargestUsers = MayLack<Json<"usage">, "historyBytes" | "pools">;
-export type ServiceSettings = Omit<Json<"serviceSettings">, "settings"> & {
-  readonly settings: MayLack<SettingsJson, "trafficSplit">;
-};
+export type Cluster = Json<"cluster">;
+export type ClusterMember = Cluster["members"][number];
+export type AuditEntry = Json<"auditEntry">;
+export type LargestUsers = Json<"usage">;
+export type ServiceSettings = Json<"serviceSettings">;

@@ -200,7 +200,7 @@ export class Live {
       const path = `${servicePath(this.namespace, service.name)}/settings`;
       const { settings } = await ask<ServiceSettings>(path, { signal });
       // The watch may have reported a newer one meanwhile.
-      service.trafficSplit ??= settings.trafficSplit ?? {};
+      service.trafficSplit ??= settings.trafficSplit;
     }
   }
 

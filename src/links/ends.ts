@@ -97,13 +97,10 @@ class CheckedEnd implements End {
     this.#compare(host, cluster, signal).catch(() => {});
   }
 
-  async thisCluster(consistency: "local" | "linearizable", signal: AbortSignal) {
-    const [path, query] = [servicesPath(linksNamespace), `?limit=1&consistency=${consistency}`];
-    return (await this.#registry.call({ method: "GET", path, query, signal })).source;
-  }
-
   async #compare(host: string, cluster: string, signal: AbortSignal): Promise<void> {
-    const isThisCluster = cluster === (await this.thisCluster("local", signal)).cluster;
+    const [path, query] = [servicesPath(linksNamespace), "?limit=1&consistency=local"];
+    const { source } = await this.#registry.call({ method: "GET", path, query, signal });
+    const isThisCluster = cluster === source.cluster;
     this.#accepted = isThisCluster === this.isGateway ? { cluster, at: clock.now() } : null;
     if (this.#accepted !== null) return;
     if (this.isGateway) throw wrongGateway(host, "belongs to another Rollcall cluster");

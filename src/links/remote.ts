@@ -32,10 +32,6 @@ export interface End {
   hostIndex: number;
   /** `cluster`: the id that the host has named; null if it is no Rollcall. Throws a LinkError if the host is wrong. */
   check(host: string, cluster: string | null, signal: AbortSignal): Promise<void>;
-  thisCluster(
-    consistency: "local" | "linearizable",
-    signal: AbortSignal,
-  ): Promise<{ readonly cluster: string; readonly revision: number }>;
 }
 
 /** The response exceeds what a link holds in memory. */

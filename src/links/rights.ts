@@ -97,9 +97,7 @@ function missingGrants(
   needs: readonly Grant[],
   place: string,
 ): readonly string[] {
-  const grants = parseGrants(given);
-  // Members of the first releases name no grants.
-  if (grants === null) return [];
+  const grants = parseGrants(given) ?? [];
   const isGranted = (need: Grant): boolean =>
     grants.some(
       (grant) =>

@@ -68,15 +68,12 @@ async function site(settings: object = {}) {
       },
     });
   const wire = new Failover([`http://127.0.0.1:${consul.port}`], log);
-  const world = { isAway: false, isOld: false };
+  const world = { isAway: false };
   const sent: string[] = [];
   const send = (request: MemberRequest) => {
     sent.push(request.path);
     if (world.isAway) return Promise.reject(new NoResponse("No member responds."));
-    // Members of 1.1.0 lack two routes, and need a token for the others.
-    if (world.isOld && /amend|reclaim/.test(request.path)) return wire.send({ ...request, path: "/v1/none" });
-    const isTokenless = world.isOld && request.method === "PUT" && request.token === "";
-    return wire.send(isTokenless ? { ...request, token: "wrong" } : request);
+    return wire.send(request);
   };
   const open = async (address = "192.0.2.1") => {
     const common = { dataDir, members: { send }, log };
@@ -216,16 +213,6 @@ test("maintenance and checks reach a service whose token has ended, and it stays
     "shop",
   );
   expect(await problems()).toMatchObject([{ Kind: "service", ID: "shop-web" }]);
-});
-
-test("at members of 1.1.0, maintenance of a service whose token has ended gets an error", async () => {
-  const { put, secrets, rotate, world, snapshot } = await site();
-  world.isOld = true;
-  await put("service/register", secrets.shop, web);
-  expect(await put("service/maintenance/shop-web?enable=true")).toBe(200);
-  rotate("shop");
-  const before = snapshot();
-  expect([await put("service/maintenance/shop-web?enable=false"), snapshot()]).toEqual([403, before]);
 });
 
 test("what the members refuse gets their reason, and changes nothing", async () => {

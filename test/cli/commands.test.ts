@@ -373,6 +373,8 @@ const member = (id: string, fields: object = {}): object => ({
 });
 const cluster = {
   members: [member("n1"), member("n2", { role: "leader" }), member("n3", { reachable: false })],
+  checks: [],
+  weaknesses: [{ member: "n3", peer: null, cause: "down", detail: "n3 does not respond" }],
 };
 const changes: Readonly<Record<string, FakeAnswer>> = {
   "GET /v1/cluster": { body: cluster },
@@ -400,7 +402,9 @@ test("drain fails when a member cannot be reached: it may still have watchers", 
 });
 
 test("drain fails when a member that runs has not told its watchers, and names it", async () => {
-  const slow = await fakeApi(() => ({ body: { member: "n3", leader: "n1", members: [] } }));
+  const slow = await fakeApi(() => ({
+    body: { member: "n3", leader: "n1", members: [], checks: [], weaknesses: [] },
+  }));
   const { url } = await fakeApi(drainWaitingFor(member("n3", { clientUrl: slow.url })));
   const { status, noted } = await rollcall("drain", "web", "a1", "-s", url);
   expect(status).toBe(1);
@@ -410,7 +414,8 @@ test("drain fails when a member that runs has not told its watchers, and names i
 function drainWaitingFor(late: object): (question: string) => FakeAnswer {
   return (question) => {
     if (question.endsWith("/drain")) return { body: { revision: 2, propagated: false, waitingFor: ["n3"] } };
-    if (question === "GET /v1/cluster") return { body: { member: "n1", leader: "n1", members: [late] } };
+    if (question === "GET /v1/cluster")
+      return { body: { member: "n1", leader: "n1", members: [late], checks: [], weaknesses: [] } };
     return { body: { instance: { id: "a1", status: "up" } } };
   };
 }

@@ -78,15 +78,12 @@ test.for(["etcd", "zookeeper"])(
   },
 );
 
-test("a ZooKeeper port that does not name its cluster is known by its revision", async () => {
+test("a Rollcall whose ZooKeeper port does not name its cluster is refused", async () => {
   const [home, old] = await Promise.all([serveKeys("zookeeper"), serveKeys("zookeeper")]);
-  await old.register("a1");
   const nameless = (chunk: Buffer) => (chunk.includes("rollcall.cluster=") ? "Environment:\n" : chunk);
-  const [here, there] = await Promise.all([relayTo(home.at, nameless), relayTo(old.at, nameless)]);
-  const through = ({ at }: typeof here) =>
-    tryOut(linkContext(home.url, "old"), { url: `zookeeper://${old.at}`, gateway: `zookeeper://${at}` });
-  await expect(through(here)).resolves.toEqual([]);
-  await expect(through(there)).rejects.toThrow("another Rollcall cluster");
+  const { at } = await relayTo(home.at, nameless);
+  const ends = { url: `zookeeper://${old.at}`, gateway: `zookeeper://${at}` };
+  await expect(tryOut(linkContext(home.url, "old"), ends)).rejects.toThrow("before 1.4.0");
 });
 
 /** The link `old` is in sync with `first`. `second` has other values under the same names. */

@@ -14,8 +14,8 @@ export interface RightsResponse {
   readonly grants: readonly Grant[];
   readonly defaultNamespace: string;
   readonly datacenter: string;
-  /** Whether the token owns the node of this agent. Members of 1.1.0 do not say. */
-  readonly ownsNode?: boolean;
+  /** Whether the token owns the node of this agent. */
+  readonly ownsNode: boolean;
 }
 
 interface Remembered {

@@ -85,7 +85,7 @@ export class Requests {
     // After many wrong tokens, a member's 429 names only its limit.
     if (isForbidden(response))
       throw new Refusal(403, status === 403 ? text : "The token is unknown, or has ended.");
-    if (status === 404) throw new Refusal(status, "The member is too old for this agent. Upgrade it.");
+    if (status === 404) throw new Refusal(status, "This agent needs members of 1.4.0 or later.");
     if (status === 409) throw new Outdated(status, text);
     throw status === 400 || status === 413 ? new Refusal(status, text) : new Error(text);
   }

@@ -53,7 +53,7 @@ export function openAccessInWords(
   if (noneSince === null)
     return {
       state: `It is not known whether clients still come ${lacking}, because not all members have reported theirs.`,
-      advice: `Ask again when all members respond and run this release: ${rollcall} members`,
+      advice: `Ask again when all members respond: ${rollcall} members`,
     };
   const quietMs = Math.max(0, nowMs - Date.parse(noneSince));
   const time = timeInWords(quietMs);

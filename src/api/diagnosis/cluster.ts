@@ -14,13 +14,7 @@ import { fasterDisk, moreCpu, onSpeed } from "./speed.ts";
 import { adviceOnDifference } from "./states.ts";
 import { adviceOnTwoClusters, isAt, isSuccessor, onOtherCluster, rivalCheck } from "./two-clusters.ts";
 import { verdict, needsAttention, type Code, type Verdict } from "./verdict.ts";
-import {
-  isToleranceUnknown,
-  onConnections,
-  onTolerance,
-  toleranceInWords,
-  weaknessesOf,
-} from "./weaknesses.ts";
+import { isToleranceUnknown, onConnections, onTolerance, toleranceInWords } from "./weaknesses.ts";
 
 /** One address, and the response from there. */
 export type View =
@@ -65,7 +59,9 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
     view.cluster !== null && view.cluster.clusterId === cluster.clusterId ? [view.cluster] : [],
   );
   // A member that is cut off is the only one that knows why its own connections fail.
-  const weaknesses = [cluster, ...own.filter(({ leader }) => leader === null)].flatMap(weaknessesOf);
+  const weaknesses = [cluster, ...own.filter(({ leader }) => leader === null)].flatMap(
+    (one) => one.weaknesses,
+  );
   const ofMembers = cluster.members.flatMap((member) => onMember(member, views, cluster));
   const absent = ofMembers.flatMap(({ member, state }) =>
     state === "down" || state === "no answer" || state === "not ready" ? (member ?? []) : [],
@@ -73,7 +69,7 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
   const verdicts = [
     // The cause comes before its consequences.
     ...ofMembers.filter(({ code }) => code === "two_clusters"),
-    ...(cluster.leader === null ? [noLeader(views, cluster)] : onTolerance(cluster, own)),
+    ...(cluster.leader === null ? [noLeader(views, cluster)] : onTolerance(cluster)),
     ...onHolds(cluster),
     ...onConnections(weaknesses, absent),
     ...ofMembers,
@@ -113,7 +109,7 @@ function withoutLeader(cluster: Cluster, staleMs: number): readonly Verdict[] {
   const reached = voters.filter(({ reachable }) => reachable).length;
   const age = ageInWords(staleMs);
   const down = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
-  const own = [...onChecks(member, cluster, cluster), ...onConnections(weaknessesOf(cluster), down)];
+  const own = [...onChecks(member, cluster, cluster), ...onConnections(cluster.weaknesses, down)];
   if (reached >= quorum) {
     // An election takes about a second, and is nothing to report.
     if (!isCutOff(staleMs)) return own;
@@ -157,7 +153,7 @@ function noLeader(views: readonly View[], cluster: Cluster): Verdict {
     cluster.platform === "kubernetes" ? "kubectl rollcall recover POD" : `${rollcall} recover --help`;
   const recovering = voters
     .filter((member) =>
-      viewOf(member, views, cluster)?.cluster?.checks?.some(({ name, ok }) => name === "vote" && !ok),
+      viewOf(member, views, cluster)?.cluster?.checks.some(({ name, ok }) => name === "vote" && !ok),
     )
     .map(({ id }) => id);
   if (responding >= quorum && voters.length - recovering.length < quorum) {
@@ -205,7 +201,7 @@ export function wipedCheck(id: string): ReadinessCheck {
 }
 
 /** Whether the responding member has found a new data folder at the peer URL of this member. */
-export function isWiped(id: string, { checks = [] }: Cluster): boolean {
+export function isWiped(id: string, { checks }: Cluster): boolean {
   return checks.some(({ name, member }) => name === wipedCheckName && member === id);
 }
 
@@ -237,7 +233,7 @@ function onMember(member: ClusterMember, views: readonly View[], cluster: Cluste
   const { id, peerUrl } = member;
   const own = onChecks(id, view.cluster, cluster);
   // A member that has left for a reason of its own follows no leader either.
-  const hasOwnReason = view.cluster.checks?.some(({ name, ok }) => !ok && ownReasons.includes(name)) === true;
+  const hasOwnReason = view.cluster.checks.some(({ name, ok }) => !ok && ownReasons.includes(name));
   const missesLeader = cluster.leader !== null && view.cluster.leader === null;
   if (missesLeader && hasOwnReason) return own.filter(({ code }) => code !== "member_cut_off");
   if (missesLeader && isCutOff(view.staleMs)) {
@@ -263,7 +259,7 @@ const ownReasons = ["disk", "state", "member"];
 
 /** The advice on a connection of this member that fails for another reason than the network. */
 function knownCause(id: string, cluster: Cluster): string | undefined {
-  const found = weaknessesOf(cluster).filter(
+  const found = cluster.weaknesses.filter(
     ({ member, peer, cause }) => (member === id || peer === id) && cause !== "connection",
   );
   return onConnections(found, [])[0]?.advice;
@@ -316,7 +312,7 @@ function onSilence(
   }
   const witness = leader === null || leader === id ? responding : leader;
   if (reachable && (leader !== null || isOutside)) {
-    const isSound = !weaknessesOf(cluster).some(({ peer, cause }) => peer === id && cause !== "unknown");
+    const isSound = !cluster.weaknesses.some(({ peer, cause }) => peer === id && cause !== "unknown");
     return verdict("member_not_reached", {
       member: id,
       state: "not reached",
@@ -344,7 +340,7 @@ function onSilence(
  * What a member says about itself in its checks. A missing leader is left out, because it is reported once for the
  * cluster.
  */
-function onChecks(id: string, { checks = [], platform }: Cluster, { leader }: Cluster): readonly Verdict[] {
+function onChecks(id: string, { checks, platform }: Cluster, { leader }: Cluster): readonly Verdict[] {
   const hasCause = checks.some(({ name, ok }) => !ok && name !== "serving");
   return checks
     .filter(({ name }) => name !== heldCheck.name && name !== wipedCheckName)
@@ -355,7 +351,7 @@ function onChecks(id: string, { checks = [], platform }: Cluster, { leader }: Cl
 
 /** The verdict on a check that has a detail. */
 export function onCheck(id: string, check: ReadinessCheck, platform?: Cluster["platform"]): Verdict {
-  const { name, ok, detail, code = codeBefore(name), member } = check;
+  const { ok, detail, code = "member_not_ready", member } = check;
   const isSandboxed = code === "backup_overdue" && platform === "systemd" && detail.includes("EROFS");
   const advice =
     code === "state_differs"
@@ -369,12 +365,6 @@ export function onCheck(id: string, check: ReadinessCheck, platform?: Cluster["p
   if (ok)
     return verdict(code, { ...(member !== undefined && { member }), problem: sentence(detail), advice });
   return verdict(code, { member: id, state: "not ready", problem: `${id} is not ready: ${detail}.`, advice });
-}
-
-/** Members of older releases do not send a code. */
-function codeBefore(name: string): Code {
-  const known: Readonly<Record<string, Code>> = { disk: "disk_full", certificate: "certificate_expires" };
-  return known[name] ?? "member_not_ready";
 }
 
 const newCertificate =
@@ -426,7 +416,7 @@ function onProgress({ id, role, appliedIndex }: ClusterMember, cluster: Cluster)
   const behind = commitIndex - (appliedIndex ?? commitIndex);
   if (leader === null) return [];
   if (behind <= entriesBehind) {
-    const stuck = weaknessesOf(cluster).find(({ member, cause }) => member === id && cause === "behind");
+    const stuck = cluster.weaknesses.find(({ member, cause }) => member === id && cause === "behind");
     if (stuck === undefined) return [];
     const advice = `Check its disk, and whether large packets reach it from ${leader}: a wrong MTU lets only heartbeats pass. To watch it: ${rollcall} status -w`;
     return [verdict("member_behind", { member: id, state: "behind", problem: `${stuck.detail}.`, advice })];

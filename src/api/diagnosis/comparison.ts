@@ -138,7 +138,6 @@ function onHosts({ members, quorum }: Cluster): readonly Verdict[] {
 }
 
 function gapsIn(responses: readonly Cluster[]): readonly string[] {
-  const older = idsOf(responses.filter(({ setup }) => setup === undefined));
   const isHidden = responses.some(({ setup }) => setup?.tokens === true && setup.tokenFile === undefined);
   const withoutSecrets = idsOf(
     responses.filter(
@@ -146,8 +145,6 @@ function gapsIn(responses: readonly Cluster[]): readonly string[] {
     ),
   );
   return [
-    older.length > 0 &&
-      `Not compared: the tokens and gateways of ${older.join(", ")}. Earlier releases do not report them.`,
     isHidden && "Not compared: the token files. That needs a token that may read `cluster`.",
     withoutSecrets.length > 0 &&
       `Not compared: the secrets in the token files of ${withoutSecrets.join(", ")}. That needs a token that may operate \`cluster\`, and members of release 2.0 or later.`,

@@ -45,7 +45,7 @@ export function totalOf(holds: readonly Omit<Hold, "cause" | "member">[]) {
 
 /** One line for the cluster, and one for each namespace. */
 export function holdsInWords({ mode, holds }: Holds): string {
-  if (mode === "unavailable") return "Expiry cannot be held until every member runs this release.";
+  if (mode === "unavailable") return "Expiry cannot be held until every member has been connected once.";
   if (mode === "off")
     return "Holds are off: trouble of the cluster or the network can remove living providers.";
   if (holds.length === 0) return "Holds are on. Nothing is held now.";
@@ -85,12 +85,10 @@ const adviceOn: Readonly<Record<HoldCause, string>> = {
 };
 
 function adviceFor({ namespace, holds }: Group): string {
-  const { cause, namespaces } = holds[0]!;
+  const { cause } = holds[0]!;
   if (namespace !== null)
     return `If the providers were stopped or have died, wait, or release them: ${rollcall} holds release SERVICE${flagFor(namespace)}. ${adviceOn[cause]}`;
-  // Members of 1.1.0 cannot release single services.
-  const command = namespaces === undefined ? "holds end" : "holds release SERVICE";
-  return `${adviceOn[cause]} If you know that the silent providers are dead: ${rollcall} ${command}`;
+  return `${adviceOn[cause]} If you know that the silent providers are dead: ${rollcall} holds release SERVICE`;
 }
 
 /** Without a leader nothing expires, and what a member knows of holds is old. */

@@ -42,16 +42,16 @@ export interface LinkReport {
   /** Sides that cannot be read, and flows that cannot write. `since`: milliseconds since 1970. */
   readonly failures: readonly { readonly name: string; readonly since: number; readonly reason: string }[];
   readonly flows: readonly FlowReport[];
-  /** An earlier release lacks it. Its process may delete or replace keys that differ when it is reversed. */
+  /** The command refuses to work with a process that lacks it, because a reversal would delete keys. */
   readonly comparesBothWays?: true;
   /** What was skipped, held or copied in part. */
   readonly notes: Sample<ReportedNote>;
-  /** The notes that an operator has acknowledged. They are not in `notes`. An earlier release has none. */
-  readonly acknowledged?: LinkReport["notes"];
+  /** The notes that an operator has acknowledged. They are not in `notes`. */
+  readonly acknowledged: LinkReport["notes"];
   /** What is still at the old registry, as far as the link follows it. Null for Kubernetes and regions. */
   readonly left: (Remains & { readonly keysDirection: KeysDirection | null }) | null;
-  /** Sentences. Null until they are tested. An earlier release tests none, and answers no questions. */
-  readonly missingRights?: readonly string[] | null;
+  /** Sentences. Null until they are tested. */
+  readonly missingRights: readonly string[] | null;
   /** The services at the other registry that have copies of other links, with the marks of those links. */
   readonly foreign?: Sample<readonly [mark: string, service: string]>;
 }
@@ -71,8 +71,8 @@ export interface Remains {
 export interface Survey {
   readonly left: Remains;
   readonly unknown: readonly string[];
-  /** What no link can find out at this registry, so that the operator must. An earlier release names none. */
-  readonly caveats?: readonly string[];
+  /** What no link can find out at this registry, so that the operator must. */
+  readonly caveats: readonly string[];
 }
 
 /** The persistent keys of both sides. */
@@ -186,7 +186,7 @@ export function whyNotWorking({ state, report }: Link, nowMs: number): readonly 
       `${name} has failed for ${timeInWords(Math.max(0, nowMs - since))}: ${reason}`,
   );
   if (state === "stale") return failures;
-  const { missingRights = [] } = report;
+  const { missingRights } = report;
   // After a move, it no longer matters what the copies at the old registry lack.
   const isOpen = report.left === null && state === "incomplete" && missingRights?.length === 0;
   return [

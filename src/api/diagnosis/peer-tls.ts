@@ -7,7 +7,6 @@ import { verdict, type Verdict } from "./verdict.ts";
 export function onPeerTls({ members }: Cluster, own: readonly Cluster[]): readonly Verdict[] {
   const rowOf = (member: ClusterMember): ClusterMember | undefined =>
     own.find((one) => one.member === member.id)?.members.find(({ id }) => id === member.id);
-  // Members of older releases send nothing.
   const all = members.map((member) => ({ id: member.id, ...(rowOf(member)?.peerTls ?? member.peerTls) }));
   const inMode = (wanted: string | undefined): string[] =>
     all.filter(({ mode }) => mode === wanted).map(({ id }) => id);

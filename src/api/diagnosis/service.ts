@@ -113,7 +113,7 @@ export function problemsOfService(service: ServiceJson, nowMs: number): readonly
       }),
     );
   } else if (isProtected) {
-    // Members of 1.1.0 and earlier mark no instance as held.
+    // A protection that was stored by 1.1.0 or earlier marks no instance as held.
     problems.push(
       verdict("service_protected", {
         ...place,

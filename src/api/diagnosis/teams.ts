@@ -102,9 +102,6 @@ export function problemOfCredential(
 export function unsureCredentialsInWords({ endingCredentials }: ClientList): string {
   const { completeInMs = 0 } = endingCredentials ?? {};
   if (completeInMs === 0) return "";
-  const when =
-    completeInMs === null
-      ? "when all members respond and run this release"
-      : `in ${timeInWords(completeInMs)}`;
+  const when = completeInMs === null ? "when all members respond" : `in ${timeInWords(completeInMs)}`;
   return `A program that is rarely heard may still have an old secret or certificate.\nBefore you end the old one, ask again ${when}.`;
 }

@@ -3,7 +3,6 @@
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Cluster, ClusterMember, ReadinessCheck } from "../types.ts";
 import { verdict, type Verdict } from "./verdict.ts";
-import { weaknessesOf } from "./weaknesses.ts";
 
 const afterRestore = "restore";
 
@@ -66,9 +65,9 @@ export function onOtherCluster(
   cluster: Cluster,
 ): Verdict | null {
   const isOther = own?.member === id && own.clusterId !== cluster.clusterId;
-  const ofRestore = cluster.checks?.filter(({ name }) => name === afterRestore) ?? [];
+  const ofRestore = cluster.checks.filter(({ name }) => name === afterRestore);
   const isForeign =
-    weaknessesOf(cluster).some(({ peer, cause }) => peer === id && cause === "cluster") &&
+    cluster.weaknesses.some(({ peer, cause }) => peer === id && cause === "cluster") &&
     !ofRestore.some(({ code, member }) => code === "member_replaced" && member === id);
   if (!isOther && !isForeign) return null;
   const here = cluster.members.find((one) => one.id === cluster.member)?.clientUrl;

@@ -14,7 +14,7 @@ export function isAboutRoom({ code }: Verdict): boolean {
 
 export function withLargestUsers(verdict: Verdict, usage: LargestUsers): Verdict {
   if (!isAboutRoom(verdict)) return verdict;
-  const { services, keys, tokens, historyBytes = 0 } = usage;
+  const { services, keys, tokens, historyBytes } = usage;
   const isOfMemory = ofMemory.includes(verdict.code);
   const users = [
     ...keys.map(({ store, prefix, keys: count, bytes }) => ({
@@ -39,7 +39,7 @@ export function withLargestUsers(verdict: Verdict, usage: LargestUsers): Verdict
 }
 
 function mostLeases({ pools }: LargestUsers): string {
-  const [most] = pools?.leases.toSorted((left, right) => right.count - left.count) ?? [];
+  const [most] = pools.leases.toSorted((left, right) => right.count - left.count);
   if (most === undefined) return "";
   return ` The token ${most.name} holds most leases and sessions (${most.count.toLocaleString("en-US")}).`;
 }

@@ -13,33 +13,18 @@ import {
 } from "./tolerance.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 
-/** A member of a release before 1.3 says only who responds. */
-export function weaknessesOf({ weaknesses, members }: Cluster): readonly Weakness[] {
-  if (weaknesses !== undefined) return weaknesses;
-  return members.flatMap(({ id: member, reachable, role }): readonly Weakness[] => {
-    if (role === "recovering")
-      return [{ member, peer: null, cause: "recovering", detail: `${member} is recovering` }];
-    return reachable ? [] : [{ member, peer: null, cause: "down", detail: `${member} does not respond` }];
-  });
-}
-
 function votersOf({ members }: Cluster): readonly string[] {
   return members.filter(({ voter }) => voter).map(({ id }) => id);
 }
 
 /** The known ones among the voters. The connections of a voter that does not count anyway are left out. */
-function ofVoters(
-  cluster: Cluster,
-  more: readonly Weakness[] = [],
-): {
+function ofVoters(cluster: Cluster): {
   readonly own: readonly Weakness[];
   readonly pairs: readonly Weakness[];
 } {
   const voters = votersOf(cluster);
-  const known = among(voters, weaknessesOf(cluster)).filter(isKnown);
-  const own = voters.flatMap(
-    (id) => [...known, ...more].find(({ member, peer }) => member === id && peer === null) ?? [],
-  );
+  const known = among(voters, cluster.weaknesses).filter(isKnown);
+  const own = voters.flatMap((id) => known.find(({ member, peer }) => member === id && peer === null) ?? []);
   const sound = voters.filter((id) => !own.some(({ member }) => member === id));
   return { own, pairs: oneOfEachPair(among(sound, known)) };
 }
@@ -50,17 +35,10 @@ function spareBy(cluster: Cluster, weaknesses: readonly Weakness[]): number {
 
 /**
  * Only known weaknesses raise an alarm. A cluster that cannot lose a voter though all count, because it is small, is as
- * its operator wants it. `responses`: those of single members.
+ * its operator wants it.
  */
-export function onTolerance(cluster: Cluster, responses: readonly Cluster[]): readonly Verdict[] {
-  // A member of a release before 1.3 tells only its own clients that it cannot write.
-  const ofDisks = responses
-    .filter(
-      ({ weaknesses, checks }) =>
-        weaknesses === undefined && checks?.some(({ name, ok }) => name === "disk" && !ok),
-    )
-    .map(({ member }): Weakness => ({ member, peer: null, cause: "disk", detail: "" }));
-  const { own, pairs } = ofVoters(cluster, ofDisks);
+export function onTolerance(cluster: Cluster): readonly Verdict[] {
+  const { own, pairs } = ofVoters(cluster);
   const spare = spareBy(cluster, [...own, ...pairs]);
   if (own.length + pairs.length === 0 || spare > 0) return [];
   const voters = votersOf(cluster).length;
@@ -161,7 +139,7 @@ export function isToleranceUnknown(cluster: Cluster): boolean {
 }
 
 export function unconfirmedInWords(cluster: Cluster): string {
-  const unknown = among(votersOf(cluster), weaknessesOf(cluster)).filter((one) => !isKnown(one));
+  const unknown = among(votersOf(cluster), cluster.weaknesses).filter((one) => !isKnown(one));
   const reasons = [...new Set(unknown.map(({ detail }) => detail))].join("; ");
   return `Not all of the cluster's fault tolerance is confirmed: ${reasons || "a membership change is under way"}.`;
 }
@@ -183,7 +161,7 @@ export function obstacleToStop(member: ClusterMember, cluster: Cluster): string 
   // Only a member knows both halves of a membership that is being changed.
   if (member.canStop !== false && spareWithout(member, cluster) >= 0) return null;
   if (others.length < cluster.quorum) return `the cluster has only ${counted(others.length + 1, "voter")}`;
-  const all = among(others, weaknessesOf(cluster));
+  const all = among(others, cluster.weaknesses);
   const own = all.filter(({ peer }) => peer === null);
   const sound = others.filter((id) => !own.some((one) => one.member === id));
   const reasons = [...own, ...among(sound, all)].map(({ member, peer, cause, detail }) =>
@@ -193,7 +171,7 @@ export function obstacleToStop(member: ClusterMember, cluster: Cluster): string 
 }
 
 function spareWithout({ id }: ClusterMember, cluster: Cluster): number {
-  return spareBy(cluster, withStopped(id, weaknessesOf(cluster)));
+  return spareBy(cluster, withStopped(id, cluster.weaknesses));
 }
 
 /** What happens when the process of this member is stopped now, for example for an upgrade. */

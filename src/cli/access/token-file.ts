@@ -89,10 +89,6 @@ function plainJsonIn(file: string): { readonly issuers?: unknown } {
   }
 }
 
-/**
- * Members of an earlier release refuse unknown fields in a token, and ignore them beside the list. So a token that is of
- * use to them, because it has `rights`, has its grants there.
- */
 function asText(tokens: readonly AccessToken[], issuers: unknown): string {
   const list = tokens.map(({ name, sha256, rights, namespace, servicePrefix, grants }) => ({
     name,
@@ -100,11 +96,7 @@ function asText(tokens: readonly AccessToken[], issuers: unknown): string {
     ...(rights.length > 0 && { rights }),
     ...(namespace !== null && { namespace }),
     ...(servicePrefix !== null && { servicePrefix }),
-    ...(grants !== undefined && rights.length === 0 && { grants: grantsJson(grants) }),
+    ...(grants !== undefined && { grants: grantsJson(grants) }),
   }));
-  const beside = tokens.flatMap(({ name, rights, grants }) =>
-    grants === undefined || rights.length === 0 ? [] : [[name, grantsJson(grants)] as const],
-  );
-  const file = { tokens: list, ...(beside.length > 0 && { grants: Object.fromEntries(beside) }), issuers };
-  return `${JSON.stringify(file, null, 2)}\n`;
+  return `${JSON.stringify({ tokens: list, issuers }, null, 2)}\n`;
 }

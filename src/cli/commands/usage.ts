@@ -8,12 +8,12 @@ export function define(command: Command): void {
   command.addHelpText("after", help).action(async () => {
     const { api, printTable } = contextOf(command);
     const usage = await api.get<LargestUsers>("/v1/usage");
-    const { historyBytes = 0 } = usage;
+    const { historyBytes } = usage;
     const rows: readonly Row[] = [
       ...usage.namespaces.map((one) => ({ kind: "namespace", ...one })),
       ...usage.tokens.map((one) => ({ kind: "token", ...one })),
       ...Object.entries(poolNames).flatMap(([pool, kind]) =>
-        (usage.pools?.[pool as keyof typeof poolNames] ?? []).map(({ count, ...one }) => ({
+        usage.pools[pool as keyof typeof poolNames].map(({ count, ...one }) => ({
           kind,
           keys: count,
           ...one,

@@ -41,8 +41,6 @@ export async function acknowledge(
     link.report.flows.some(({ pending }) => pending === null)
   )
     throw refusal(whyNotWorking(link, Date.now()).join(" "));
-  if (link.report.acknowledged === undefined)
-    throw refusal("The link's process is of an earlier release. Restart it with this release.");
   const { stored, open } = acknowledgementsIn(await instancesOf(api, name));
   const { notes, acknowledged: known } = link.report;
   const named = keys.flatMap((key) => {

@@ -25,7 +25,7 @@ export async function reverse(context: Context, name: string, options: ReverseOp
     const { settings, keysDirection: before } = await recordWithKeys(registry, name, signal);
     const keysDirection = options.direction ?? (before === "in" ? "out" : "in");
     if (keysDirection !== before) {
-      await (options.force ? checkForced(api, link) : check(api, link, keysDirection, options));
+      if (!options.force) await check(api, link, keysDirection, options);
       await storeKeysDirection(registry, name, keysDirection, signal, options.force);
     }
     const turned = await untilTurned(api, name, keysDirection, signal);
@@ -61,10 +61,6 @@ async function check(api: Api, link: Link, direction: KeysDirection, options: Re
       exitCodes.conflict,
       `The persistent keys of both sides are not known to be equal. ${doubt} See more: ${rollcall} links status ${link.name}`,
     );
-  if (!link.report?.comparesBothWays)
-    note(
-      "warning: The link's process is of an earlier release. It has not looked for keys that only the new source has, and will copy them.",
-    );
   if (uncopied === null) return;
   throw new CommandFailure(
     exitCodes.conflict,
@@ -72,20 +68,11 @@ async function check(api: Api, link: Link, direction: KeysDirection, options: Re
   );
 }
 
-async function checkForced(api: Api, link: Link): Promise<void> {
-  if (link.report === null || link.report.comparesBothWays || (await doubtAboutKeys(api, link)) === null)
-    return;
-  throw new CommandFailure(
-    exitCodes.conflict,
-    "Nothing was reversed. The link's process is of an earlier release, and would delete or replace the keys that differ. Restart it with this release.",
-  );
-}
-
 /** A sentence about the keys that only the other registry has, or null. Warns of what the link could not see. */
 async function uncopiedKeys(api: Api, link: Link): Promise<string | null> {
   const survey = await ask(api, link, "survey");
   if (typeof survey === "string") return `The other registry may have keys that are not copied. ${survey}`;
-  for (const what of [...survey.unknown, ...(survey.caveats ?? [])]) note(`warning: not known: ${what}`);
+  for (const what of [...survey.unknown, ...survey.caveats]) note(`warning: not known: ${what}`);
   const { total, items } = survey.left.uncopied;
   if (total === 0) return null;
   return `This cluster lacks ${counted(total, "persistent key")} of the other registry, such as ${items.slice(0, 5).join(", ")}.`;

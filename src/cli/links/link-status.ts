@@ -45,11 +45,9 @@ export const answerMs = 300_000;
 /** The answer of the working process, or the reason why there is none. `links/questions.ts` is the other end. */
 export async function ask<Asked extends Question>(
   api: Api,
-  { name, report }: Link,
+  { name }: Link,
   question: Asked,
 ): Promise<NonNullable<Answers[Asked]> | string> {
-  if (report?.missingRights === undefined)
-    return "The link's process is of an earlier release, which cannot look. Restart it with this release.";
   const path = instancePath({ namespace: linksNamespace, service: name, id: recordId });
   let asked;
   try {
@@ -72,11 +70,16 @@ async function surveyOf(api: Api, link: Link): Promise<Survey | null> {
   const left = link.report?.left;
   if (!left || obstaclesOf(link, Date.now()).length > 0) return null;
   const answer = await ask(api, link, "survey");
-  return typeof answer === "string" ? { left, unknown: [answer] } : answer;
+  return typeof answer === "string" ? { left, unknown: [answer], caveats: [] } : answer;
 }
 
 export async function existingLink(api: Api, name: string): Promise<Link> {
   const link = await readLink(api, name);
+  if (link?.report && !link.report.comparesBothWays)
+    throw new CommandFailure(
+      exitCodes.conflict,
+      `The process of the link ${name} runs a release before 1.4.0. Restart it with this release.`,
+    );
   if (link !== null) return link;
   throw new CommandFailure(exitCodes.notFound, `There is no link ${name}. To list them: ${rollcall} links`);
 }
@@ -126,7 +129,7 @@ export async function showLink({ api, style, printDone }: Context, name: string)
   };
   const parts = [`${name}: ${url}, ${state}, ${standbys === 0 ? "no standby" : `${standbys} standing by`}.`];
   if (report !== null) {
-    const { flows, notes, acknowledged = none, foreign = none } = report;
+    const { flows, notes, acknowledged, foreign = none } = report;
     const left = survey?.left ?? report.left;
     const counts = (["copies", "pending", "held", "skipped"] as const).map((field) => ({
       title: field.toUpperCase(),

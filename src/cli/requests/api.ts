@@ -4,6 +4,7 @@
  */
 
 import { isCutOff, nobodyResponds, staleResponse } from "../../api/diagnosis/cluster.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import { clock } from "../../client/lib/clock.ts";
 import {
   ClusterClient,
@@ -188,6 +189,12 @@ export function failureOf(
     const { problem, advice } = nobodyResponds(asked);
     return new CommandFailure(exitCodes.unavailable, `${problem} ${advice}`);
   }
+  // A script would take the status of "not found" to mean that there is no such data.
+  if (error.detail.startsWith("There is no endpoint "))
+    return new CommandFailure(
+      exitCodes.failed,
+      `${server} runs an older release, which does not know this request. To see which: ${rollcall} status`,
+    );
   // A wrong request is refused by every member, so only other errors name the member.
   const whose = status >= 500 || requestId === null ? `${server}: ` : "";
   const where = status === 500 && requestId !== null ? ` (request id ${requestId})` : "";

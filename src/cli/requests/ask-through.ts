@@ -10,7 +10,7 @@ const responseMs = 5_000;
 export interface CompletedSurvey extends Survey {
   /** The members that have responded only through another one. */
   readonly relayed: readonly string[];
-  /** Those that could not be asked that way either: one of the two runs an earlier release, or they have never connected. */
+  /** Those that could not be asked that way either, as when the two have never connected. */
   readonly notAsked: readonly string[];
 }
 

@@ -2,7 +2,7 @@
 
 import { Argument, type Command } from "commander";
 import { withNewer, type Weakness } from "../../api/diagnosis/tolerance.ts";
-import { obstacleToStop, weaknessesOf } from "../../api/diagnosis/weaknesses.ts";
+import { obstacleToStop } from "../../api/diagnosis/weaknesses.ts";
 import { problemsOf, type View } from "../../api/diagnosis/cluster.ts";
 import { clientsCheckName } from "../../api/diagnosis/member.ts";
 import type { Cluster } from "../../api/types.ts";
@@ -87,7 +87,7 @@ async function findCanStop(connection: Connection, named: string | undefined): P
     return { isMet: false, isFinal, words: `Writes may stop without ${id}: ${obstacle}.` };
   }
   const restarted = views.find(
-    ({ cluster: own }) => own?.member !== id && own?.checks?.some(({ name }) => name === clientsCheckName),
+    ({ cluster: own }) => own?.member !== id && own?.checks.some(({ name }) => name === clientsCheckName),
   )?.cluster?.member;
   if (restarted !== undefined)
     return { isMet: false, words: `Clients are still connecting after the restart of ${restarted}.` };
@@ -97,7 +97,7 @@ async function findCanStop(connection: Connection, named: string | undefined): P
     .map(({ problem }) => problem);
   if (seen.notAsked.length > 0)
     warnings.push(
-      `Not asked: ${seen.notAsked.join(", ")}. Their addresses do not work from here, and no other member could ask them. Members of 1.3.0 or earlier can neither ask nor be asked. A new fault there may not show yet.`,
+      `Not asked: ${seen.notAsked.join(", ")}. Their addresses do not work from here, and no other member could ask them. A new fault there may not show yet.`,
     );
   return {
     isMet: true,
@@ -110,7 +110,7 @@ async function findCanStop(connection: Connection, named: string | undefined): P
 function withOwnProbes(cluster: Cluster, views: readonly View[]): Cluster {
   const own = views.flatMap(({ cluster: one }) =>
     one?.clusterId === cluster.clusterId
-      ? (one.weaknesses ?? []).filter(
+      ? one.weaknesses.filter(
           ({ member, peer, cause }) => member === one.member && (peer !== null || cause === "disk"),
         )
       : [],
@@ -126,7 +126,7 @@ function withOwnProbes(cluster: Cluster, views: readonly View[]): Cluster {
       cause: "unknown",
       detail: `${id} does not answer`,
     }));
-  return { ...cluster, weaknesses: withNewer(weaknessesOf(cluster), [...own, ...silent]) };
+  return { ...cluster, weaknesses: withNewer(cluster.weaknesses, [...own, ...silent]) };
 }
 
 /** Asks all members at once. One where the condition holds is enough. */

@@ -122,7 +122,7 @@ export async function examine(
   throw new CommandFailure(exitCodes.unavailable, why);
 }
 
-/** Null if the token may not ask this, or the member is of an older release. */
+/** Null if the request fails, as when the token may not ask this. */
 async function ifOffered<Result>(asked: Promise<Result>): Promise<Result | null> {
   try {
     return await asked;

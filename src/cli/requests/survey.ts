@@ -13,6 +13,9 @@ import { detailInFlags } from "./refusals.ts";
 
 type Headers = Readonly<Record<string, string>>;
 
+/** Their responses lack what a diagnosis needs. */
+const unsupportedRelease = /^(?:0\.1|1\.[0-3])\./;
+
 /** Each member gets `waitMs`. Also asks members that only other members have named. */
 export async function survey(connection: Connection, waitMs: number, headers: Headers = {}): Promise<Survey> {
   const views = new Map<string, Promise<View>>();
@@ -44,6 +47,11 @@ export async function viewFrom(
     const { status } = response;
     const body = objectIn(response.body);
     if (status === 200 && Array.isArray(body.members)) {
+      const release = (body as Cluster).members.find(({ id }) => id === body.member)?.version ?? "";
+      if (unsupportedRelease.test(release)) {
+        const why = `it runs Rollcall ${release}, and this command needs 1.4.0 or later`;
+        return { url, cluster: null, why, kind: "refused", status };
+      }
       const view = { url, cluster: body as Cluster, staleMs: staleMsOf(response) };
       const clockMs = clockIn(response, (askedAtMs + Date.now()) / 2);
       return Number.isNaN(clockMs) ? view : { ...view, clockMs };
@@ -72,17 +80,15 @@ function clockIn({ headers: { date = "" } }: MemberResponse, nowMs: number): num
 
 /**
  * The response that knows a leader, with the newest term, and best from that leader itself. Of two clusters, it is that of
- * the successor, or else of the larger one. During an upgrade, a follower of the new release knows more
- * than a leader of the old one.
+ * the successor, or else of the larger one.
  */
 function bestPicture(views: readonly View[]): Cluster | null {
   const all = views.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]));
   const pictures = all.filter((one) => !all.some((other) => isSuccessor(other, one)));
-  const rank = ({ clusterId, leader, member, term, weaknesses }: Cluster): readonly number[] => [
+  const rank = ({ clusterId, leader, member, term }: Cluster): readonly number[] => [
     pictures.filter((one) => one.clusterId === clusterId).length,
     leader === null ? 0 : 1,
     term,
-    weaknesses === undefined ? 0 : 1,
     leader === member ? 1 : 0,
   ];
   const [best = null] = pictures.toSorted((left, right) => compare(rank(right), rank(left)));

@@ -199,13 +199,8 @@ function printResults({ printDone }: Context, results: readonly Result[], dryRun
   printDone([...lines, sentence].join("\n"), { dryRun, ...names }, [...names.created, ...names.replaced]);
 }
 
-/** Adds what has become of the work. Only a member without these endpoints responds with "not found". */
+/** Adds what has become of the work. */
 function withResult(error: unknown, result: string): unknown {
   if (!(error instanceof CommandFailure)) return error;
-  if (error.exitCode !== exitCodes.notFound)
-    return new CommandFailure(error.exitCode, `${error.message}\n${result}`);
-  return new CommandFailure(
-    exitCodes.failed,
-    `This member cannot export or import keys. Name one that is newer than 1.3.0 with --server.\n${result}`,
-  );
+  return new CommandFailure(error.exitCode, `${error.message}\n${result}`);
 }

@@ -1,13 +1,10 @@
-/**
- * Which calls of a program may be sent again after a lost response. The client cannot know the release of the member
- * that has not responded, so only what holds for all releases counts.
- */
+/** Which calls of a program may be sent again after a lost response. */
 
 import { randomUUID } from "node:crypto";
 import type { Call } from "./cluster-client.ts";
 
 const renewals = /^\/v1\/(?:renewals|(?:namespaces\/[^/]+\/)?services\/[^/]+\/instances\/[^/]+\/renew)\/?$/;
-/** Keys and configurations are missing, because members up to 1.3.0 ignore their `Idempotency-Key`. */
+/** Keys and configurations are missing, because their refusals are not kept: the first attempt could still succeed. */
 const keepingResults = /^\/v1\/(?:namespaces|services|batch|holds|tokens|logins|anonymous|quotas)(?:\/|$)/;
 
 /** The call in a form that takes effect once, however often it is sent. Null if there is none. */

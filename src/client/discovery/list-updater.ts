@@ -32,7 +32,7 @@ export interface ListListener {
 /** Where the newest list came from. */
 export type ListSource = "none" | "disk" | "watch" | "poll";
 
-/** A cluster without watches is asked for them again after this time: it may have been upgraded. */
+/** After this time, a watch that was refused is tried again. */
 const watchAgainAfterMs = 60_000;
 const pollWaitMs = 2_000;
 /** The shortest pause between two reads of a service that changes all the time. */

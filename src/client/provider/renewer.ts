@@ -56,8 +56,6 @@ export class Renewer {
   readonly #waiting = new Map<Renewable, Due>();
   /** With the group in whose request each one is. The response to an earlier request is out of date. */
   readonly #travelling = new Map<Renewable, Group>();
-  /** False once a member has refused a renewal: older releases do not know the load. */
-  #reportsLoad = true;
   /** When the timer goes off; infinite without one. */
   #wakesAt = Number.POSITIVE_INFINITY;
   #cancel: Cancel = () => {};
@@ -123,7 +121,6 @@ export class Renewer {
 
   async #renew(group: Group, ttlMs: number): Promise<void> {
     for (const [lease] of group) this.#travelling.set(lease, group);
-    const reportsLoad = this.#reportsLoad;
     let response: Answer<RenewalsResponse>;
     try {
       response = await this.#send({
@@ -133,7 +130,7 @@ export class Renewer {
           renewals: group.map(([lease]) => ({
             ...lease.name,
             incarnation: lease.incarnation(),
-            load: reportsLoad ? lease.load?.() : undefined,
+            load: lease.load?.(),
           })),
         },
         // A short lease cannot wait as long for a member that hangs.
@@ -146,13 +143,11 @@ export class Renewer {
         });
     } catch (thrown) {
       const error = asRegistryError(thrown);
-      const mayBeOlder = reportsLoad && error.code === "invalid_argument";
-      if (mayBeOlder) this.#reportsLoad = false;
       // No acknowledgement. If this goes on, the lease ends by its owner's clock. We keep trying, even after that.
       for (const [lease, failures] of group) {
         if (!this.#arrived(lease, group)) continue;
         this.#again(lease, failures + 1);
-        if (!mayBeOlder) lease.failed(error);
+        lease.failed(error);
       }
       return;
     }

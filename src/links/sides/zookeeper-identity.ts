@@ -5,13 +5,11 @@ import { addAbortSignal } from "node:stream";
 import { connect as connectTls } from "node:tls";
 import { connectionFailure } from "../../base/lib/connection-failure.ts";
 import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
-import { clock, sleep } from "../../client/lib/clock.ts";
-import type { End, Remote } from "../remote.ts";
+import { clock } from "../../client/lib/clock.ts";
+import type { Remote } from "../remote.ts";
 
 const silenceMs = 4_000;
 const responseCharsMax = 4_096;
-/** How long a member may take to reach the leader's revision. */
-const catchUpMs = 2_000;
 
 export function connectTo({ address, tls }: Remote, host: HostAndPort): Socket {
   return address.isTls ? connectTls({ ...host, ...tls }) : connect(host);
@@ -26,24 +24,10 @@ export async function checkZooKeeper(remote: Remote, host: HostAndPort, signal: 
   const state = await (end.isGateway ? ask("srvr") : ask("srvr").catch(() => ""));
   if (state.includes("not currently serving")) throw new Error(`${hostAndPort(host)} has no leader`);
   const cluster = /^Zookeeper version: .*-rollcall$/m.test(state)
-    ? (/^rollcall\.cluster=(.+)$/m.exec(await ask("envi"))?.[1] ?? (await byRevision(end, ask, signal)))
+    ? /^rollcall\.cluster=(.+)$/m.exec(await ask("envi"))?.[1]
     : null;
+  if (cluster === undefined) throw new Error(`${hostAndPort(host)} runs a release of Rollcall before 1.4.0`);
   await end.check(hostAndPort(host), cluster, signal);
-}
-
-/** Members up to 1.3 do not name their cluster. But their zxid is its revision, so it lies between two readings of that. */
-async function byRevision(
-  end: End,
-  ask: (command: string) => Promise<string>,
-  signal: AbortSignal,
-): Promise<string> {
-  const { cluster, revision } = await end.thisCluster("linearizable", signal);
-  for (const until = clock.now() + catchUpMs; clock.now() < until; await sleep(clock, 100, signal)) {
-    const zxid = Number(/^Zxid: (\w+)$/m.exec(await ask("srvr"))?.[1]);
-    if (zxid > (await end.thisCluster("linearizable", signal)).revision) break;
-    if (zxid >= revision) return cluster;
-  }
-  return "another";
 }
 
 async function runCommand(remote: Remote, host: HostAndPort, command: string, signal: AbortSignal) {

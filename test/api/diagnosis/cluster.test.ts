@@ -17,6 +17,10 @@ const member = (id: string, fields: Partial<ClusterMember> = {}): ClusterMember 
   matchIndex: 5_000,
   appliedIndex: 5_000,
   version: "1.0.0",
+  canStop: true,
+  diskWriteMs: null,
+  eventLoopLagMs: null,
+  peerTls: null,
   ...fields,
 });
 
@@ -30,6 +34,7 @@ const cluster: Cluster = {
   revision: 5,
   quorum: 2,
   failuresTolerated: 1,
+  weaknesses: [],
   members: [member("n1", { role: "leader" }), member("n2"), member("n3")],
   checks: [{ name: "leader", ok: true, detail: "" }],
 };
@@ -45,6 +50,8 @@ const missing = (id: string, kind: "refused" | "silent" | "unreached" | "untrust
   why,
   kind,
 });
+const weaknessesBy = (cause: "down" | "disk", ...ids: readonly string[]) =>
+  ids.map((id) => ({ member: id, peer: null, cause, detail: "" }));
 const refusesConnections = (id: string): View => missing(id, "unreached", "connection refused");
 const told = (views: readonly View[], picture: Partial<Cluster> = {}): readonly string[] => {
   const seen: Survey = { views, cluster: { ...cluster, ...picture } };
@@ -82,7 +89,7 @@ test("a leader that has just frozen is named, with what happens next", () => {
 test("a member that is down is told apart from one that only this machine does not reach", () => {
   const views = [answers("n1"), answers("n2"), refusesConnections("n3")];
   const away = [member("n1"), member("n2"), member("n3", { reachable: false, lastContactMs: 12_000 })];
-  expect(told(views, { members: away })).toEqual([
+  expect(told(views, { members: away, weaknesses: weaknessesBy("down", "n3") })).toEqual([
     "One more failure stops all writes: 2 of 3 voters can confirm a write, and 2 are needed.",
     "n3 is down (http://n3:7401: connection refused; last heard 12s ago).",
   ]);
@@ -132,8 +139,9 @@ test("a full disk is told once, though every member says it", () => {
 });
 
 test("a certificate that expires soon is told, with what to do", () => {
+  const code = "certificate_expires" as const;
   const checks = [
-    { name: "certificate", ok: true, detail: "the certificate n1.crt of n1 expires on 2027-01-02" },
+    { name: "certificate", ok: true, code, detail: "the certificate n1.crt of n1 expires on 2027-01-02" },
   ];
   const views = [answers("n1", { checks }), answers("n2"), answers("n3")];
   expect(problemsOf({ views, cluster })).toEqual([
@@ -148,7 +156,8 @@ test("a certificate that expires soon is told, with what to do", () => {
 
 test("a failed disk is told of its member", () => {
   const checks = [{ name: "disk", ok: false, detail: "the disk has failed" }];
-  expect(told([answers("n1"), answers("n2", { checks }), answers("n3")])).toEqual([
+  const weaknesses = weaknessesBy("disk", "n2");
+  expect(told([answers("n1"), answers("n2", { checks }), answers("n3")], { weaknesses })).toEqual([
     "One more failure stops all writes: 2 of 3 voters can confirm a write, and 2 are needed.",
     "n2 is not ready: the disk has failed.",
   ]);
@@ -166,7 +175,7 @@ test("members that lag, run another version or belong to another cluster are tol
 
 test("when a voter is missing and no other may fail, it says so, and which one to bring back", () => {
   const members = [member("n1"), member("n2"), member("n3", { reachable: false })];
-  const weak = { members, failuresTolerated: 0 };
+  const weak = { members, failuresTolerated: 0, weaknesses: weaknessesBy("down", "n3") };
   const [first] = problemsOf({
     views: [answers("n1", weak), answers("n2"), refusesConnections("n3")],
     cluster: { ...cluster, ...weak },
@@ -180,7 +189,8 @@ test("when a voter is missing and no other may fail, it says so, and which one t
 test("when the disks of two voters are full, nothing can be registered, though there is a leader", () => {
   const checks = [{ name: "disk", ok: false, detail: "the disk is full" }];
   const views = [answers("n1"), answers("n2", { checks }), answers("n3", { checks })];
-  expect(problemsOf({ views, cluster })[0]).toMatchObject({
+  const weaknesses = weaknessesBy("disk", "n2", "n3");
+  expect(problemsOf({ views, cluster: { ...cluster, weaknesses } })[0]).toMatchObject({
     code: "no_quorum",
     problem: "Nothing can be registered or changed: 1 of 3 voters can confirm a write, and 2 are needed.",
     advice: expect.stringMatching(/^Bring back n2 and n3\./),
@@ -209,7 +219,8 @@ test("a member that has exited because its state differs is reported once, and i
   const checks = stateChecks({ id: "n1", differing: ["n3"], isWithMajority: true });
   const members = [member("n1", { role: "leader" }), member("n2"), member("n3", { reachable: false })];
   const views = [answers("n1", { checks }), answers("n2", { checks }), refusesConnections("n3")];
-  const problems = problemsOf({ views, cluster: { ...cluster, members } });
+  const weaknesses = weaknessesBy("down", "n3");
+  const problems = problemsOf({ views, cluster: { ...cluster, members, weaknesses } });
   expect(problems.map(({ code }) => code)).toEqual(["one_failure_left", "state_differs"]);
   expect(problems[1]?.advice).toMatch(/keeps its data in wrong-state.*members replace n3/);
 });

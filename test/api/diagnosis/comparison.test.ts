@@ -22,16 +22,30 @@ function clusterAt(hosts: readonly string[], learners: readonly string[] = []): 
     lastContactMs: 3,
     matchIndex: 5,
     appliedIndex: 5,
-    version: "1.2.0",
+    version: "1.4.0",
+    canStop: true,
+    diskWriteMs: null,
+    eventLoopLagMs: null,
+    peerTls: null,
   }));
   const quorum = Math.floor((hosts.length - learners.length) / 2) + 1;
   const progress = { term: 1, commitIndex: 5, appliedIndex: 5, revision: 5 };
-  return { clusterId: "c1", member: "n1", leader: "n1", ...progress, quorum, failuresTolerated: 1, members };
+  return {
+    clusterId: "c1",
+    member: "n1",
+    leader: "n1",
+    ...progress,
+    quorum,
+    failuresTolerated: 1,
+    members,
+    checks: [],
+    weaknesses: [],
+  };
 }
 
 const three = clusterAt(["n1", "n2", "n3"]);
 
-/** What is found if n1, n2 and n3 respond like this. Undefined is an earlier release, and a number an HTTP error. */
+/** What is found if n1, n2 and n3 respond like this. A number is an HTTP error. */
 function found(...setups: readonly (MemberSetup | undefined | number)[]) {
   const views = setups.map((setup, i): View => {
     const { id, clientUrl: url } = three.members[i]!;
@@ -66,14 +80,6 @@ test("a member without tokens is a problem, also if the others show theirs only 
 
 test("a member that is starting is not taken for one with tokens", () => {
   expect(found(open, open, 503).problems).toEqual(["member_not_ready n3"]);
-});
-
-test("members of an earlier release raise no alarm, and are named as not compared", () => {
-  for (const setup of [usual, open])
-    expect(found(setup, undefined, undefined)).toEqual({
-      ...nothing,
-      notCompared: [expect.stringContaining("the tokens and gateways of n2, n3.")],
-    });
 });
 
 test("token files are named as not compared if the token may not see them", () => {

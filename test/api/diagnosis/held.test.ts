@@ -169,7 +169,7 @@ test("a hold in staging neither hides nor explains a problem in production", asy
   );
 });
 
-test("each held namespace is a problem of its own, and earlier command lines get one entry for the cause", async () => {
+test("each held namespace is a problem of its own, and the API has one entry for the cause", async () => {
   const { as, read, start, member } = await scaledDown();
   await start("production", ["api", "db"], 3);
   member.advance(12_000);

@@ -46,7 +46,7 @@ test.each<[string, ServiceJson, string, readonly string[]]>([
     ["critical service_failing payments: 2 of its 5 instances are failing, and 2 are up."],
   ],
   ["the last one deregistered, so it was stopped on purpose", service({}, left("deregistered")), "empty", []],
-  ["there never was one, or an older member does not tell", service({}), "empty", []],
+  ["there never was one", service({}), "empty", []],
   [
     "the last one expired",
     service({}, left("expired")),

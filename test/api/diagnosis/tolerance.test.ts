@@ -70,7 +70,10 @@ function clusterWith(size: number, weaknesses: readonly Weakness[]): Cluster {
     lastContactMs: 3,
     matchIndex: 9,
     appliedIndex: 9,
-    version: "1.3.0",
+    version: "1.4.0",
+    diskWriteMs: null,
+    eventLoopLagMs: null,
+    peerTls: null,
   }));
   const log = { term: 7, commitIndex: 9, appliedIndex: 9, revision: 5 };
   const tolerance = {
@@ -143,16 +146,6 @@ test("a voter that responds and gets no entries is behind, however few it lacks"
   expect(doctor(clusterWith(3, [own("n3", "behind")])).map(({ code }) => code)).toEqual([
     "one_failure_left",
     "member_behind",
-  ]);
-});
-
-test("the command line judges a cluster of an earlier release by who responds", () => {
-  const { weaknesses: _, ...cluster } = clusterWith(3, [own("n3", "down")]);
-  const members = cluster.members.map(({ canStop: _new, ...member }) => member);
-  expect(members.map((member) => obstacleToStop(member, { ...cluster, members }))).toEqual([
-    "n3 does not respond",
-    "n3 does not respond",
-    null,
   ]);
 });
 

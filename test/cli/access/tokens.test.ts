@@ -72,12 +72,12 @@ test("--namespace limits a token, and the command says what the token may do", a
   );
   const grants = ["read", "write"].map((right) => ({ right, on: "configurations", namespace: "team-a" }));
   expect(readTokensFile(file).tokens).toMatchObject([{ namespace: "team-a", grants }]);
-  // The fields that members of earlier releases accept.
   expect(Object.keys(JSON.parse(readFileSync(file, "utf8")).tokens[0])).toEqual([
     "name",
     "sha256",
     "rights",
     "namespace",
+    "grants",
   ]);
 });
 

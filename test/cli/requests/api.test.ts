@@ -65,7 +65,7 @@ test("a command that reads several lists from a member that is cut off warns onc
       question === "GET /v1/namespaces"
         ? { namespaces: [{ name: "default" }, { name: "other" }] }
         : question === "GET /v1/cluster"
-          ? { clusterId: "c1", leader: null, members: [] }
+          ? { clusterId: "c1", leader: null, members: [], checks: [], weaknesses: [] }
           : { services: [], rights: ["read"], quotas: [] },
     staleMs: 23_400,
   }));
@@ -78,7 +78,8 @@ test.each(["doctor", "status"])(
   async (command) => {
     let refused = 0;
     const starting = await fakeApi((question) => {
-      if (question === "GET /v1/cluster") return { body: { clusterId: "c1", leader: null, members: [] } };
+      if (question === "GET /v1/cluster")
+        return { body: { clusterId: "c1", leader: null, members: [], checks: [], weaknesses: [] } };
       refused += Number(question === "GET /v1/namespaces");
       return {
         status: 503,

@@ -44,16 +44,24 @@ async function canStopThroughOneAddress(second: object) {
 
 const sound = (member: string) => ({ member, findings: { checks: [], weaknesses: [] } });
 
-test.each([
-  ["the member that it reaches", {}, "n2, n3"],
-  ["another member", { asked: [sound("n2")] }, "n3"],
-])(
-  "can-stop warns of those that it could not ask if %s runs an earlier release",
-  async (_who, second, ids) => {
-    const { status, printed } = await canStopThroughOneAddress(second);
-    expect([status, JSON.parse(printed)]).toMatchObject([
-      0,
-      { warnings: [expect.stringContaining(`Not asked: ${ids}.`)] },
+test("can-stop warns of a member that it could not ask", async () => {
+  const { status, printed } = await canStopThroughOneAddress({ asked: [sound("n2")] });
+  expect([status, JSON.parse(printed)]).toMatchObject([
+    0,
+    { warnings: [expect.stringContaining("Not asked: n3.")] },
+  ]);
+});
+
+test.each(["status", "doctor", "check can-stop n1"])(
+  "%s names the release of a member before 1.4.0",
+  async (words) => {
+    const { url } = await fakeApi(() => ({
+      body: { member: "n1", members: [{ id: "n1", version: "1.3.0", clientUrl: url }] },
+    }));
+    const { status, noted } = await rollcall(...words.split(" "), "-s", url);
+    expect([status, noted]).toEqual([
+      1,
+      expect.stringContaining("it runs Rollcall 1.3.0, and this command needs 1.4.0"),
     ]);
   },
 );

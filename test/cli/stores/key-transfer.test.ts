@@ -320,6 +320,6 @@ test("an export fails if the disk takes only a part of it (long)", async () => {
 test("a member without the endpoint is not taken for an empty prefix", async () => {
   const { url } = await serve();
   expect(await rollcall("keys", "export", "etcd", "a", "-s", url)).toMatchObject(
-    failed(1, "newer than 1.3.0"),
+    failed(1, "runs an older release"),
   );
 });

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import type { Answer, Call } from "../../../src/client/cluster/cluster-client.ts";
-import { RegistryError } from "../../../src/client/errors.ts";
 import { Lease } from "../../../src/client/provider/lease.ts";
 import { Renewer, type Renewable } from "../../../src/client/provider/renewer.ts";
 import type { RenewalOutcome, RenewalsResponse } from "../../../src/client/types.ts";
@@ -52,17 +51,12 @@ test("a lease is renewed when its time has come, counted from the sending of the
   expect(heard).toEqual(["a renewed 9000", "a renewed 19000", "a renewed 29000"]);
 });
 
-test("a renewal carries the load, and goes without it where an older member refuses it", async () => {
-  let asked = 0;
-  const { clock, renewer, lease, sent } = start((ids) => {
-    asked += 1;
-    if (asked === 2) throw new RegistryError("invalid_argument", "load: unknown field");
-    return allWell(ids);
-  });
+test("a renewal carries the load", async () => {
+  const { clock, renewer, lease, sent } = start(allWell);
   renewer.add({ ...lease("a"), load: () => 0.4 }, 0, 10_000);
   await clock.advance(25_000);
   const loads = sent.map(({ call }) => (call.body as { renewals: { load?: number }[] }).renewals[0]?.load);
-  expect(loads).toEqual([0.4, 0.4, undefined]);
+  expect(loads).toEqual([0.4, 0.4]);
 });
 
 test("an answer that did not come from a member is no renewal, and the lease is renewed soon", async () => {

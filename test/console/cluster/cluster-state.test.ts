@@ -7,13 +7,14 @@ import { ifStopped } from "../../../src/api/diagnosis/weaknesses.ts";
 
 function member(id: string, changes: Partial<ClusterMember> = {}): ClusterMember {
   const urls = { clientUrl: `http://${id}:7401`, peerUrl: `http://${id}:7501` };
-  const progress = { lastContactMs: 20, matchIndex: 9, appliedIndex: 9, version: "0.1.0" };
-  return { id, role: "follower", voter: true, reachable: true, ...urls, ...progress, ...changes };
+  const progress = { lastContactMs: 20, matchIndex: 9, appliedIndex: 9, version: "1.4.0" };
+  const health = { canStop: true, diskWriteMs: null, eventLoopLagMs: null, peerTls: null };
+  return { id, role: "follower", voter: true, reachable: true, ...urls, ...progress, ...health, ...changes };
 }
 
 function cluster(members: readonly ClusterMember[], changes: Partial<Cluster> = {}): Cluster {
   const indexes = { term: 3, commitIndex: 9, appliedIndex: 9, revision: 5 };
-  const tolerance = { quorum: 2, failuresTolerated: 1 };
+  const tolerance = { quorum: 2, failuresTolerated: 1, weaknesses: [], checks: [] };
   return { clusterId: "c", member: "n1", leader: "n1", ...indexes, ...tolerance, members, ...changes };
 }
 
@@ -39,7 +40,8 @@ test("a healthy cluster says what it can lose, and what happens when one member 
 
 test("with one member down, the next one stops writes", () => {
   const members = [member("n1", { role: "leader" }), member("n2"), member("n3", { reachable: false })];
-  const weak = cluster(members, { failuresTolerated: 0 });
+  const weaknesses = [{ member: "n3", peer: null, cause: "down", detail: "n3 does not respond" }] as const;
+  const weak = cluster(members, { failuresTolerated: 0, weaknesses });
   const problems = problemsOfCluster(known(weak));
   expect(problems.map(({ member: id, state }) => [id, state])).toEqual([
     [undefined, undefined],

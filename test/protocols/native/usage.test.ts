@@ -67,7 +67,14 @@ test("a warning about memory names the history if it is among the largest users"
   const verdict = { code: "memory_low", problem: "Low." } as Verdict;
   const services = [{ namespace: "default", name: "web", instances: 1, bytes: 1024 }];
   const usage = { instanceBytes: 1024, keyBytes: 0, namespaces: [], tokens: [], services, keys: [] };
-  expect(withLargestUsers(verdict, { ...usage, historyBytes: 2048 }).problem).toBe(
+  const pools = {
+    leases: [],
+    deletedConfigurations: [],
+    emptyServices: [],
+    retainedOverrides: [],
+    idempotencyResults: [],
+  };
+  expect(withLargestUsers(verdict, { ...usage, pools, historyBytes: 2048 }).problem).toBe(
     "Low. The largest users: the history of all services (2 KiB), 1 instance of web in namespace default (1 KiB).",
   );
 });

@@ -1,4 +1,4 @@
-// `doctor` compares real members. test/api/diagnosis/comparison.test.ts has hosts and earlier releases.
+// `doctor` compares real members. test/api/diagnosis/comparison.test.ts compares hosts too.
 
 import { hash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -68,7 +68,7 @@ test("a warning about keys names the token that holds most leases", () => {
   };
   const usage = { instanceBytes: 0, keyBytes: 0, namespaces: [], tokens: [], services: [], keys: [] };
   const verdict = { code: "keys_low", problem: "Low." } as Verdict;
-  expect(withLargestUsers(verdict, { ...usage, pools: { leases, ...others } }).problem).toBe(
+  expect(withLargestUsers(verdict, { ...usage, historyBytes: 0, pools: { leases, ...others } }).problem).toBe(
     "Low. The token shop holds most leases and sessions (5).",
   );
 });

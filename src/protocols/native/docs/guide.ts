@@ -95,7 +95,7 @@ export const guide: readonly GuideSection[] = [
       `\`timeoutMs\` limits the whole write, including the wait for a leader (default ${timeouts.writeMsDefault}, at most ${timeouts.writeMsMax}).`,
       "The `outcome` of an error says what happened to a write. `not_applied`: it has not taken effect, and never will. `unknown`: it may have, or may still. `none`: the request was a read.",
       `Send a write with an \`Idempotency-Key\` of 1-${registryLimits.idempotencyKeyChars} characters to make it safe to repeat: a repeated request with the same key gets the first result again, from any member, for ${registryLimits.idempotencyMs / 60_000} minutes. The same key with another request is a \`conflict\`.`,
-      "For keys and configurations, only a success is remembered: its repeat succeeds, and changes nothing. A refused request is decided again, and another request with the same key is a new write. Members up to release 1.3.0 ignore the key at these endpoints.",
+      "For keys and configurations, only a success is remembered: its repeat succeeds, and changes nothing. A refused request is decided again, and another request with the same key is a new write.",
       "Renewals, presence, changes to the cluster, logging in and out, and the import of keys ignore the key.",
       "An import that fails after it has written a part has the outcome `unknown`.",
     ],
