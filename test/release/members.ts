@@ -7,7 +7,7 @@ import { readBackup, saveBackup } from "../../src/cluster/storage/disaster/backu
 import type { TestCluster } from "../support/clusters/cluster.ts";
 import type { MemberProcess } from "../support/clusters/member-process.ts";
 import { waitFor } from "../support/time/wait-for.ts";
-import { earlierNode } from "./releases.ts";
+import { nodeOf } from "./releases.ts";
 
 /** `program`: undefined for today's release. */
 export function run(
@@ -16,7 +16,7 @@ export function run(
   flags: Readonly<Record<string, string>> = {},
 ): void {
   const { program: _, node: __, ...settings } = member.settings;
-  member.settings = program === undefined ? settings : { ...settings, program, node: earlierNode };
+  member.settings = program === undefined ? settings : { ...settings, program, node: nodeOf(program) };
   member.start(flags);
 }
 

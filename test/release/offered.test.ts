@@ -1,6 +1,6 @@
 /**
- * offered.txt lists what earlier releases offer, from the first one on. Programs rely on it, so this release
- * has to offer all of it. `./scripts/release` adds what is new (with `-u`), and removes nothing.
+ * offered.txt lists what the previous release offers. Programs rely on it, so this release has to offer all of it.
+ * `./scripts/release` replaces the list (with `-u`).
  */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ import { httpApi, needs, offered, type Document } from "./offered.ts";
 
 const file = new URL("offered.txt", import.meta.url);
 
-/** What a program that was written for an earlier release would notice. */
+/** What a program that was written for the previous release would notice. */
 function broken(earlier: readonly string[], today: readonly string[]): readonly string[] {
   const missing = earlier.filter((line) => !line.includes(needs) && !today.includes(line));
   const demands = today.filter((line) => line.includes(needs) && !earlier.includes(line));
@@ -28,11 +28,11 @@ function broken(earlier: readonly string[], today: readonly string[]): readonly 
   ];
 }
 
-test("everything that earlier releases offer is still offered, and needs no more than before", async () => {
+test("everything that the previous release offers is still offered, and needs no more than before", async () => {
   const today = await offered();
   const earlier = existsSync(file) ? readFileSync(file, "utf8").trimEnd().split("\n") : [];
-  expect(broken(earlier, today), "a program for an earlier release would break").toEqual([]);
-  if (isUpdating()) writeFileSync(file, `${[...new Set([...earlier, ...today])].join("\n")}\n`);
+  expect(broken(earlier, today), "a program for the previous release would break").toEqual([]);
+  if (isUpdating()) writeFileSync(file, `${today.join("\n")}\n`);
 });
 
 test.each([

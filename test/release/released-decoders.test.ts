@@ -1,13 +1,13 @@
 /**
- * A member exits at an entry that it cannot decode. If this test fails, a command has a field or a value that a release
- * does not know, and `versionOf` lets it through: give it a rule in src/state/machine/versions.ts.
+ * A member exits at an entry that it cannot decode. If this test fails, a command has a field or a value that the previous
+ * release does not know, and `versionOf` lets it through: give it a rule in src/state/machine/versions.ts.
  */
 
-import { globSync, rmSync, symlinkSync } from "node:fs";
+import { rmSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import * as fc from "fast-check";
-import { beforeEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { DecodeError } from "../../src/base/lib/message-pack.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import * as today from "../../src/state/machine/command-codec.ts";
@@ -17,7 +17,7 @@ import { needsCommits } from "../support/needs.ts";
 import { checkProperty } from "../support/property.ts";
 import { seededRandom } from "../support/random.ts";
 import { randomFields } from "./random-fields.ts";
-import { releaseNames, releases, unpackSources } from "./releases.ts";
+import { previousRelease, releases, unpackSources } from "./releases.ts";
 
 const anyCommand = fc
   .tuple(fc.noBias(fc.nat()), fc.noBias(fc.constantFrom(...Object.values(today.kindNumbers))))
@@ -35,8 +35,7 @@ async function codecOf(commit: string): Promise<typeof today> {
   const folder = await unpackSources(commit);
   try {
     symlinkSync(join(import.meta.dirname, "../../node_modules"), join(folder, "node_modules"));
-    const [file] = globSync("src/**/command-codec.ts", { cwd: folder });
-    return createRequire(import.meta.url)(join(folder, file!)) as typeof today;
+    return createRequire(import.meta.url)(join(folder, "src/state/machine/command-codec.ts")) as typeof today;
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -51,18 +50,14 @@ function newestVersionOf(codec: typeof today, version: number = commandVersion):
   }
 }
 
-beforeEach((context) => needsCommits(context, ...Object.values(releases)));
-
-test.each(releaseNames)(
-  "the %s release decodes every command that claims a version that it knows",
-  async (name) => {
-    const released = await codecOf(releases[name]);
-    const version = newestVersionOf(released);
-    await checkProperty("released-decoders", 10_000, anyCommand, (command) => {
-      fc.pre(versionOf(command) <= version);
-      const bytes = today.encodeCommands({ version, envelopes: [anEnvelope(command)] });
-      const again = released.encodeCommands(released.decodeCommands(bytes));
-      expect(bytes.equals(again), "no field is lost").toBe(true);
-    });
-  },
-);
+test("the previous release decodes every command that claims a version that it knows", async (context) => {
+  needsCommits(context, releases[previousRelease]);
+  const released = await codecOf(releases[previousRelease]);
+  const version = newestVersionOf(released);
+  await checkProperty("released-decoders", 10_000, anyCommand, (command) => {
+    fc.pre(versionOf(command) <= version);
+    const bytes = today.encodeCommands({ version, envelopes: [anEnvelope(command)] });
+    const again = released.encodeCommands(released.decodeCommands(bytes));
+    expect(bytes.equals(again), "no field is lost").toBe(true);
+  });
+});

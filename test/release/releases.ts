@@ -17,9 +17,8 @@ export const releases = commits;
 export type ReleaseName = keyof typeof releases;
 export const releaseNames = Object.keys(releases) as readonly ReleaseName[];
 
-export function releasesSince(name: ReleaseName): readonly ReleaseName[] {
-  return releaseNames.slice(releaseNames.indexOf(name));
-}
+/** The only release from which a rolling upgrade starts. */
+export const previousRelease = releaseNames.at(-1)!;
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -27,7 +26,13 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const installed = join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "rollcall", "releases");
 
 /** The Node of the archives up to 1.4.0. Their members run on it, as they do for users. `unpackRelease` installs it. */
-export const earlierNode = join(installed, "node-24");
+const earlierNode = join(installed, "node-24");
+
+/** The Node for the `program` of a release. */
+export function nodeOf(program: string): string {
+  const upTo = releaseNames.slice(0, releaseNames.indexOf("1.4.0") + 1);
+  return upTo.some((name) => program.includes(releases[name])) ? earlierNode : process.execPath;
+}
 
 export interface Release {
   readonly folder: string;

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { releaseNames, releases, unpackRelease } from "../../../test/release/releases.ts";
+import { previousRelease, releases, unpackRelease } from "../../../test/release/releases.ts";
 import { days } from "./bad-days/days.ts";
 import { badDays, type Variant } from "./bad-days/run.ts";
 import { allowanceMs } from "./bad-days/stays.ts";
@@ -46,8 +46,8 @@ ${Object.entries(days)
   --at-once N     how many days run at the same time; 3 by default, which is the limit for two cores
   --no-holds      turns holds off, to show what they prevent
   --compare       plays each day with and without holds, and prints both. Only the day with holds can fail
-  --against RELEASE  plays each day with that release too, such as ${releaseNames.at(-1)}. It names the days on which consumers now
-                  lose clearly more calls. Needs the git history
+  --against RELEASE  plays each day with the previous release too, which is ${previousRelease}. It names the days on which consumers
+                  now lose clearly more calls. Needs the git history
   --checkout DIR  runs the members and agents of another checkout. It needs its dependencies
   --real          runs the real clients of Nacos, etcd and ZooKeeper instead of imitations. Needs Go, Java and Maven`;
 
@@ -137,12 +137,13 @@ async function variantsOf(checkout: string): Promise<readonly Variant[]> {
   const others = values.compare === true ? [without] : [];
   const { against } = values;
   if (against === undefined) return [own, ...others];
-  const name = releaseNames.find((one) => one === against);
-  if (name === undefined) {
-    console.error(`--against ${against}: the releases are ${releaseNames.join(", ")}.`);
+  if (against !== previousRelease) {
+    console.error(
+      `--against ${against}: only the previous release can be compared. Write --against ${previousRelease}.`,
+    );
     process.exit(2);
   }
-  const { folder } = await unpackRelease(releases[name]);
+  const { folder } = await unpackRelease(releases[previousRelease]);
   const earlier = { ...own, title: against, checkout: folder };
   return [{ ...own, title: "now" }, earlier, ...others];
 }

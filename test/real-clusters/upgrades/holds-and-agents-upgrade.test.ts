@@ -1,4 +1,4 @@
-// Holds and agents through an upgrade of members with tokens. 1.1.0 is the first release that has them.
+// Holds and agents through an upgrade of members with tokens.
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test, type TestContext } from "vitest";
 import type { Json } from "../../../src/api/types.ts";
 import { run, untilUpgraded } from "../../release/members.ts";
-import { releases, unpackRelease, type ReleaseName } from "../../release/releases.ts";
+import { previousRelease, releases, unpackRelease } from "../../release/releases.ts";
 import { steadyLeader, TestCluster } from "../../support/clusters/cluster.ts";
 import { freePorts } from "../../support/machine/free-ports.ts";
 import { compileCache, type MemberProcess } from "../../support/clusters/member-process.ts";
@@ -15,12 +15,12 @@ import { ShellProcess } from "../../support/machine/shell-process.ts";
 
 const today = fileURLToPath(new URL("../../../src/cli/main.ts", import.meta.url));
 
-async function startEarlier(context: TestContext, release: ReleaseName, size = 3) {
-  needsCommits(context, releases[release]);
-  const { program } = await unpackRelease(releases[release]);
-  const cluster = await TestCluster.prepare({ size, flags: steadyLeader });
+async function startEarlier(context: TestContext) {
+  needsCommits(context, releases[previousRelease]);
+  const { program } = await unpackRelease(releases[previousRelease]);
+  const cluster = await TestCluster.prepare({ flags: steadyLeader });
   const tokens = cluster.useTokens();
-  const consul = (await freePorts(size)).map((port) => `127.0.0.1:${port}`);
+  const consul = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   for (const [i, member] of cluster.members.entries())
     run(member, program, { ...tokens, "consul-listen": consul[i]! });
   await cluster.ready();
@@ -50,7 +50,7 @@ async function upgrade(cluster: TestCluster, leaderGoes: "first" | "last"): Prom
 test.for(["first", "last"] as const)(
   "a hold outlasts an upgrade in which the leader goes %s, and then ends by today's rule",
   async (leaderGoes, context) => {
-    const { cluster, ask } = await startEarlier(context, "1.1.0");
+    const { cluster, ask } = await startEarlier(context);
     const register = (ttlMs: number, ...ids: readonly string[]) =>
       ask("POST", "/v1/batch", {
         operations: ids.map((id) => ({
@@ -145,7 +145,6 @@ async function machineAt({ cluster, consul, ask }: Site, name: string) {
       agent.signal("SIGTERM");
       expect(await agent.ended()).toBe(0);
     },
-    /** An agent of 1.1.0 takes the new secret only at its next start, and uses the old one until then. */
     async rotateToken(): Promise<void> {
       ({ token } = await ask<{ token: string }>("POST", `/v1/tokens/${name}/rotate`));
       writeToken();
@@ -174,57 +173,51 @@ async function machineAt({ cluster, consul, ask }: Site, name: string) {
   };
 }
 
-test.for([
-  { release: "1.1.0", size: 3 },
-  { release: "1.3.0", size: 1 },
-] as const)(
-  "agents of $release and of today work before and after the members' upgrade, and take over each other's data",
-  async ({ release, size }, context) => {
-    const site = await startEarlier(context, release, size);
-    const programs = { old: site.program, new: today };
-    const names = ["old", "new"] as const;
-    const machines = { old: await machineAt(site, "old"), new: await machineAt(site, "new") };
-    const onBoth = (step: (machine: typeof machines.old, name: "old" | "new") => Promise<void>) =>
-      Promise.all(names.map((name) => step(machines[name], name)));
+test("agents of the previous release and of today work before and after the members' upgrade, and take over each other's data", async (context) => {
+  const site = await startEarlier(context);
+  const programs = { old: site.program, new: today };
+  const names = ["old", "new"] as const;
+  const machines = { old: await machineAt(site, "old"), new: await machineAt(site, "new") };
+  const onBoth = (step: (machine: typeof machines.old, name: "old" | "new") => Promise<void>) =>
+    Promise.all(names.map((name) => step(machines[name], name)));
 
-    await onBoth(async (machine, name) => {
-      await machine.start(programs[name]);
-      await machine.rotateToken();
-      await machine.work("before");
-      for (const service of ["kept", "drained"]) {
-        await machine.add(service);
-        await machine.put(`check/pass/${service}`);
-      }
-      await machine.put(`service/maintenance/${name}-drained?enable=true`);
+  await onBoth(async (machine, name) => {
+    await machine.start(programs[name]);
+    await machine.rotateToken();
+    await machine.work("before");
+    for (const service of ["kept", "drained"]) {
+      await machine.add(service);
+      await machine.put(`check/pass/${service}`);
+    }
+    await machine.put(`service/maintenance/${name}-drained?enable=true`);
+  });
+  const mustHaveKept = async ({ seen }: typeof machines.old, name: string): Promise<void> => {
+    await seen("kept").toEqual({ serfHealth: "passing", kept: "passing" });
+    await seen("drained").toEqual({
+      serfHealth: "passing",
+      drained: "passing",
+      [`_service_maintenance:${name}-drained`]: "critical",
     });
-    const mustHaveKept = async ({ seen }: typeof machines.old, name: string): Promise<void> => {
-      await seen("kept").toEqual({ serfHealth: "passing", kept: "passing" });
-      await seen("drained").toEqual({
-        serfHealth: "passing",
-        drained: "passing",
-        [`_service_maintenance:${name}-drained`]: "critical",
-      });
-    };
-    await onBoth(mustHaveKept);
-    const nodes = () =>
-      site.ask<Json<"history">>("GET", "/v1/namespaces/rollcall.consul/services/nodes/history");
-    const heard = async () =>
-      (await nodes()).events.flatMap(({ id, reason }) => (reason?.includes('"serfHealth" passes') ? id : []));
-    // The first heartbeat of a node is an event too.
-    await expect.poll(heard).toEqual(expect.arrayContaining([...names]));
-    const { events } = await nodes();
+  };
+  await onBoth(mustHaveKept);
+  const nodes = () =>
+    site.ask<Json<"history">>("GET", "/v1/namespaces/rollcall.consul/services/nodes/history");
+  const heard = async () =>
+    (await nodes()).events.flatMap(({ id, reason }) => (reason?.includes('"serfHealth" passes') ? id : []));
+  // The first heartbeat of a node is an event too.
+  await expect.poll(heard).toEqual(expect.arrayContaining([...names]));
+  const { events } = await nodes();
 
-    await upgrade(site.cluster, "first");
-    await onBoth(mustHaveKept);
-    expect((await nodes()).events, "nothing has happened to the nodes").toEqual(events);
-    await onBoth((machine) => machine.work("after"));
+  await upgrade(site.cluster, "first");
+  await onBoth(mustHaveKept);
+  expect((await nodes()).events, "nothing has happened to the nodes").toEqual(events);
+  await onBoth((machine) => machine.work("after"));
 
-    await onBoth(async (machine, name) => {
-      await machine.stop();
-      await machine.start(programs[name === "old" ? "new" : "old"]);
-      await mustHaveKept(machine, name);
-      await machine.work("swapped");
-    });
-    await site.cluster.sameState();
-  },
-);
+  await onBoth(async (machine, name) => {
+    await machine.stop();
+    await machine.start(programs[name === "old" ? "new" : "old"]);
+    await mustHaveKept(machine, name);
+    await machine.work("swapped");
+  });
+  await site.cluster.sameState();
+});

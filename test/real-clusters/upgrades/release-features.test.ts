@@ -1,140 +1,124 @@
-// Upgrades with data that the first two releases cannot store, and from the state in which a bug left a cluster.
+// Checks, tokens, quotas and links through a rolling upgrade.
 
-import { writeFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
 import { linksNamespace } from "../../../src/base/lib/link-marks.ts";
 import { tokenFlags } from "../../compatibility/clients.ts";
 import { linkGrants, startRollcall } from "../../links/move.ts";
 import { protocols } from "../../links/protocols.ts";
 import { run, untilUpgraded } from "../../release/members.ts";
-import {
-  releases,
-  releasesSince,
-  unpackRelease,
-  type Release,
-  type ReleaseName,
-} from "../../release/releases.ts";
+import { previousRelease, releases, unpackRelease } from "../../release/releases.ts";
 import { CheckTargets } from "../../support/targets/check-targets.ts";
 import { steadyLeader, TestCluster } from "../../support/clusters/cluster.ts";
 import { freePorts } from "../../support/machine/free-ports.ts";
 import { compileCache, type MemberProcess } from "../../support/clusters/member-process.ts";
 import { needsCommits } from "../../support/needs.ts";
-import { listAt } from "../../support/clients/registrations.ts";
 import { ShellProcess } from "../../support/machine/shell-process.ts";
-import { waitFor } from "../../support/time/wait-for.ts";
 
-const names = releasesSince("third");
-const unpacked = new Map<ReleaseName, Release>();
+let program: string;
 beforeEach(async (context) => {
-  needsCommits(context, ...names.map((name) => releases[name]));
-  for (const name of names) if (!unpacked.has(name)) unpacked.set(name, await unpackRelease(releases[name]));
+  needsCommits(context, releases[previousRelease]);
+  ({ program } = await unpackRelease(releases[previousRelease]));
 }, 300_000);
 
 const instance = { host: "127.0.0.1", port: 1, ttlMs: 3_600_000 };
 
-test.each(names)(
-  "checks, tokens, quotas, audit entries and a link of the %s release still work after a rolling upgrade",
-  async (name) => {
-    const { program } = unpacked.get(name)!;
-    const cluster = await TestCluster.prepare({ flags: steadyLeader });
-    const tokens = cluster.useTokens();
-    for (const member of cluster.members) run(member, program, tokens);
-    const [targets, west] = await Promise.all([CheckTargets.start(1), startRollcall(), cluster.ready()]);
-    const [n1] = cluster.members as [MemberProcess];
-    const write = async (method: string, path: string, body?: object): Promise<Record<string, unknown>> => {
-      const response = await cluster.request(n1, method, path, body);
-      expect(response.status, JSON.stringify(response.body)).toBeLessThan(300);
-      return response.body;
-    };
-    const statusOfChecked = async (): Promise<unknown> =>
-      (await write("GET", "/v1/services/checked/instances/a"))["instance"];
-    const registerAsShop = async (id: string, secret: unknown): Promise<number> => {
-      const headers = { authorization: `Bearer ${String(secret)}` };
-      return (await cluster.request(n1, "PUT", `/v1/services/shop/instances/${id}`, instance, headers))
-        .status;
-    };
+test("checks, tokens, quotas, audit entries and a link of the previous release still work after a rolling upgrade", async () => {
+  const cluster = await TestCluster.prepare({ flags: steadyLeader });
+  const tokens = cluster.useTokens();
+  for (const member of cluster.members) run(member, program, tokens);
+  const [targets, west] = await Promise.all([CheckTargets.start(1), startRollcall(), cluster.ready()]);
+  const [n1] = cluster.members as [MemberProcess];
+  const write = async (method: string, path: string, body?: object): Promise<Record<string, unknown>> => {
+    const response = await cluster.request(n1, method, path, body);
+    expect(response.status, JSON.stringify(response.body)).toBeLessThan(300);
+    return response.body;
+  };
+  const statusOfChecked = async (): Promise<unknown> =>
+    (await write("GET", "/v1/services/checked/instances/a"))["instance"];
+  const registerAsShop = async (id: string, secret: unknown): Promise<number> => {
+    const headers = { authorization: `Bearer ${String(secret)}` };
+    return (await cluster.request(n1, "PUT", `/v1/services/shop/instances/${id}`, instance, headers)).status;
+  };
 
-    const checks = [{ kind: "http", intervalMs: 1_000, timeoutMs: 10_000, headers: { "x-key": "k" } }];
-    await write("PUT", "/v1/services/checked/instances/a", {
-      ...instance,
-      port: targets.ports[0],
-      checks,
-      heartbeats: false,
-    });
-    const { token: first } = await write("POST", "/v1/tokens", {
-      name: "shop",
-      grants: { write: ["services:shop"] },
-    });
-    const { token: second } = await write("POST", "/v1/tokens/shop/rotate");
-    await write("PUT", "/v1/quotas/token/shop", { instances: 2 });
-    expect(await registerAsShop("a", first)).toBe(201);
-    await west.cluster.request(west.cluster.members[0]!, "PUT", "/v1/services/remote/instances/a", instance);
-    const servers = cluster.members.map(({ clientUrl }) => clientUrl).join(",");
-    const link = new ShellProcess(
-      `env ROLLCALL_TOKEN=${cluster.token} ${process.execPath} ${program} link run west rollcall://${west.at} --server ${servers}`,
+  const checks = [{ kind: "http", intervalMs: 1_000, timeoutMs: 10_000, headers: { "x-key": "k" } }];
+  await write("PUT", "/v1/services/checked/instances/a", {
+    ...instance,
+    port: targets.ports[0],
+    checks,
+    heartbeats: false,
+  });
+  const { token: first } = await write("POST", "/v1/tokens", {
+    name: "shop",
+    grants: { write: ["services:shop"] },
+  });
+  const { token: second } = await write("POST", "/v1/tokens/shop/rotate");
+  await write("PUT", "/v1/quotas/token/shop", { instances: 2 });
+  expect(await registerAsShop("a", first)).toBe(201);
+  await west.cluster.request(west.cluster.members[0]!, "PUT", "/v1/services/remote/instances/a", instance);
+  const servers = cluster.members.map(({ clientUrl }) => clientUrl).join(",");
+  const link = new ShellProcess(
+    `env ROLLCALL_TOKEN=${cluster.token} ${process.execPath} ${program} link run west rollcall://${west.at} --server ${servers}`,
+  );
+  const copies = async (): Promise<unknown> =>
+    (await write("GET", "/v1/namespaces/default@west/services/remote/instances"))["instances"];
+  await expect.poll(copies).toHaveLength(1);
+  await expect.poll(statusOfChecked).toMatchObject({ status: "up" });
+
+  const readAll = async (member: MemberProcess): Promise<object> => {
+    const read = async (path: string): Promise<Record<string, unknown>> =>
+      (await cluster.request(member, "GET", path)).body;
+    const { instance: record } = await read(
+      `/v1/namespaces/${linksNamespace}/services/west/instances/settings`,
     );
-    const copies = async (): Promise<unknown> =>
-      (await write("GET", "/v1/namespaces/default@west/services/remote/instances"))["instances"];
-    await expect.poll(copies).toHaveLength(1);
-    await expect.poll(statusOfChecked).toMatchObject({ status: "up" });
-
-    const readAll = async (member: MemberProcess): Promise<object> => {
-      const read = async (path: string): Promise<Record<string, unknown>> =>
-        (await cluster.request(member, "GET", path)).body;
-      const { instance: record } = await read(
-        `/v1/namespaces/${linksNamespace}/services/west/instances/settings`,
-      );
-      return {
-        checked: await read("/v1/services/checked/history"),
-        tokens: await read("/v1/tokens"),
-        quotas: await read("/v1/quotas"),
-        audit: await read("/v1/audit"),
-        link: (record as { readonly metadata: object }).metadata,
-      };
+    return {
+      checked: await read("/v1/services/checked/history"),
+      tokens: await read("/v1/tokens"),
+      quotas: await read("/v1/quotas"),
+      audit: await read("/v1/audit"),
+      link: (record as { readonly metadata: object }).metadata,
     };
-    // A link adds the hosts of the other registry to its record a moment after it begins to copy.
-    await expect.poll(() => readAll(n1)).not.toMatchObject({ link: { hosts: "" } });
-    const stored = await readAll(n1);
-    expect(stored).toMatchObject({
-      audit: { entries: { length: 3 } },
-      quotas: { quotas: [{ used: { instances: 1 } }] },
-    });
+  };
+  // A link adds the hosts of the other registry to its record a moment after it begins to copy.
+  await expect.poll(() => readAll(n1)).not.toMatchObject({ link: { hosts: "" } });
+  const stored = await readAll(n1);
+  expect(stored).toMatchObject({
+    audit: { entries: { length: 3 } },
+    quotas: { quotas: [{ used: { instances: 1 } }] },
+  });
 
-    for (const member of cluster.members) {
-      await member.kill("SIGTERM");
-      run(member);
-      await cluster.ready();
-      await cluster.sameState();
-      expect(await readAll(member), `what ${member.id} has`).toMatchObject(stored);
-    }
-    await untilUpgraded(cluster);
+  for (const member of cluster.members) {
+    await member.kill("SIGTERM");
+    run(member);
+    await cluster.ready();
     await cluster.sameState();
-    expect(await readAll(n1)).toMatchObject(stored);
+    expect(await readAll(member), `what ${member.id} has`).toMatchObject(stored);
+  }
+  await untilUpgraded(cluster);
+  await cluster.sameState();
+  expect(await readAll(n1)).toMatchObject(stored);
 
-    expect([await registerAsShop("b", first), await registerAsShop("b", second)]).toEqual([201, 200]);
-    expect(await registerAsShop("c", second), "the quota").toBe(507);
-    targets.respond = () => 503;
-    await expect.poll(statusOfChecked).toMatchObject({ status: "down" });
-    await west.cluster.request(west.cluster.members[0]!, "PUT", "/v1/services/remote/instances/b", instance);
-    await expect.poll(copies, { message: link.command }).toHaveLength(2);
-  },
-);
+  expect([await registerAsShop("b", first), await registerAsShop("b", second)]).toEqual([201, 200]);
+  expect(await registerAsShop("c", second), "the quota").toBe(507);
+  targets.respond = () => 503;
+  await expect.poll(statusOfChecked).toMatchObject({ status: "down" });
+  await west.cluster.request(west.cluster.members[0]!, "PUT", "/v1/services/remote/instances/b", instance);
+  await expect.poll(copies, { message: link.command }).toHaveLength(2);
+});
 
-// A link recognises the gateway of 1.3.0 by a header in etcd, and by its revision in ZooKeeper.
 test.for([
   { kind: "etcd", prefix: "web.rpc/" },
   { kind: "zookeeper", prefix: "/dubbo" },
 ] as const)(
-  "links of 1.3.0 and of today take over each other's copies from $kind, before and after the member's upgrade",
+  "links of the previous release and of today take over each other's copies from $kind, before and after the member's upgrade",
   async ({ kind, prefix }) => {
-    const programs = { "1.3.0": unpacked.get("1.3.0")!.program, today: "src/cli/main.ts" };
+    const programs = { previous: program, today: "src/cli/main.ts" };
     const protocol = protocols[kind];
     const keys = protocol.keys!;
     const cluster = await TestCluster.prepare({ size: 1, flags: steadyLeader });
     const member = cluster.member("n1");
     const gateway = `127.0.0.1:${(await freePorts(1))[0]}`;
     const tokens = tokenFlags(cluster, { link: linkGrants(...protocol.resources, "keys:rollcall-links/") });
-    run(member, programs["1.3.0"], { ...tokens, [`${kind}-listen`]: gateway });
+    run(member, program, { ...tokens, [`${kind}-listen`]: gateway });
     const [{ at: there }] = await Promise.all([startRollcall(kind), cluster.ready()]);
     const here = `admin@${gateway}`;
     const contents = async (at: string): Promise<object> => ({
@@ -176,52 +160,12 @@ test.for([
       link.signal("SIGTERM");
       expect(await link.ended(), turn).toBe(0);
     };
-    await takeTurn("1.3.0", "all of 1.3.0");
+    await takeTurn("previous", "all of the previous release");
     await takeTurn("today", "the link is upgraded");
     await member.kill("SIGTERM");
     run(member);
     await cluster.ready();
-    await takeTurn("1.3.0", "the member is upgraded, and the link is rolled back");
+    await takeTurn("previous", "the member is upgraded, and the link is rolled back");
     await takeTurn("today", "all of today");
   },
 );
-
-test("a member of the third release refuses a token file with an exact name", async () => {
-  const cluster = await TestCluster.prepare({ size: 1 });
-  const [member, flags] = [cluster.member("n1"), cluster.useTokens()];
-  const token = { name: "a", sha256: "0".repeat(64), grants: { read: ["services=db"] } };
-  writeFileSync(String(flags["auth-tokens-file"]), JSON.stringify({ tokens: [token] }));
-  run(member, unpacked.get("third")!.program, flags);
-  expect((await member.ended()).code).toBeGreaterThan(0);
-  expect(member.log).toContain("grants must be lists by right");
-});
-
-test("a cluster that the third release has stopped with a port of 20 digits starts on today's, with all its data", async () => {
-  const cluster = await TestCluster.prepare({ flags: steadyLeader });
-  const consulPorts = await freePorts(3);
-  for (const [i, member] of cluster.members.entries())
-    run(member, unpacked.get("third")!.program, { "consul-listen": `127.0.0.1:${consulPorts[i]}` });
-  const leader = cluster.member(await cluster.ready());
-  const register = (ID: string, Check?: object): Promise<Response> =>
-    fetch(`http://127.0.0.1:${consulPorts[cluster.members.indexOf(leader)]}/v1/agent/service/register`, {
-      method: "PUT",
-      body: JSON.stringify({ Name: "web", ID, Check }),
-    });
-  // Checks are typed once the leader has put its command version in force.
-  await waitFor(
-    async () =>
-      (await cluster.request(leader, "PUT", "/v1/quotas/namespace/other", { instances: 1 })).status === 200,
-    {
-      what: "the newest commands of that release work",
-    },
-  );
-  expect((await register("before")).status).toBe(200);
-  expect((await register("poison", { TCP: "127.0.0.1:80808080808080808080" })).status).toBe(400);
-  for (const follower of cluster.others(leader.id)) expect(await follower.ended()).toMatchObject({ code: 1 });
-  await leader.kill();
-
-  for (const member of cluster.members) run(member);
-  await cluster.ready();
-  await cluster.sameState();
-  for (const { id } of cluster.members) expect((await listAt(cluster, id, "web")).ids).toEqual(["before"]);
-});

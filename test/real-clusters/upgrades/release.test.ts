@@ -1,4 +1,4 @@
-// Earlier releases and today's: one cluster, one data folder, one API.
+// The previous release and today's: one cluster, one data folder, one API. test/release has the data of older releases.
 
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -17,22 +17,10 @@ import {
   withEndedSessions,
   type Addresses,
 } from "../../release/contents.ts";
-import {
-  releaseNames,
-  releases,
-  releasesSince,
-  unpackRelease,
-  type Release,
-  type ReleaseName,
-} from "../../release/releases.ts";
+import { previousRelease, releases, unpackRelease, type Release } from "../../release/releases.ts";
 import { run, untilUpgraded } from "../../release/members.ts";
 import { Load } from "../../release/load.ts";
-import {
-  steadyLeader,
-  TestCluster,
-  type Answer,
-  type ClusterSettings,
-} from "../../support/clusters/cluster.ts";
+import { steadyLeader, TestCluster, type ClusterSettings } from "../../support/clusters/cluster.ts";
 import { freePortRun, freePorts } from "../../support/machine/free-ports.ts";
 import { compileCache, type MemberProcess } from "../../support/clusters/member-process.ts";
 import { losingProxy } from "../../support/targets/losing-proxy.ts";
@@ -45,22 +33,15 @@ const today = {
   client: fileURLToPath(new URL("../../../src/client/registry.ts", import.meta.url)),
 };
 
-const unpacked = new Map<ReleaseName, Release>();
+let earlier: Release;
 beforeEach(async (context) => {
-  needsCommits(context, ...Object.values(releases));
-  for (const name of releaseNames)
-    if (!unpacked.has(name)) unpacked.set(name, await unpackRelease(releases[name]));
+  needsCommits(context, releases[previousRelease]);
+  earlier = await unpackRelease(releases[previousRelease]);
 }, 300_000);
 
-/** A write that the release does not know. */
-const news: Partial<Record<ReleaseName, { readonly path: string; readonly body: object }>> = {
-  first: { path: "/v1/services/Größe/instances/a", body: { host: "10.0.0.1", port: 1 } },
-  second: { path: "/v1/quotas/namespace/staging", body: { instances: 100 } },
-};
-
-/** Members of an earlier release, with all its protocols. */
+/** Members of a release, with all its protocols. */
 async function startRelease(
-  name: ReleaseName,
+  { program }: Release,
   { size = 3, flags = {} }: ClusterSettings = {},
 ): Promise<{
   readonly cluster: TestCluster;
@@ -70,16 +51,16 @@ async function startRelease(
   const addresses = new Map<MemberProcess, Addresses>();
   for (const member of cluster.members) {
     const [consul = 0, etcd = 0, zookeeperPort = 0] = await freePorts(3);
-    const nacos = name === "first" ? null : `127.0.0.1:${await freePortRun([0, 1_000])}`;
+    const nacos = `127.0.0.1:${await freePortRun([0, 1_000])}`;
     addresses.set(member, {
       http: member.clientUrl,
       consul: `http://127.0.0.1:${consul}`,
       etcd: `http://127.0.0.1:${etcd}`,
       zookeeperPort,
-      nacos: nacos && `http://${nacos}`,
+      nacos: `http://${nacos}`,
     });
-    run(member, unpacked.get(name)!.program, {
-      ...(nacos !== null && { "nacos-listen": nacos }),
+    run(member, program, {
+      "nacos-listen": nacos,
       "consul-listen": `127.0.0.1:${consul}`,
       "etcd-listen": `127.0.0.1:${etcd}`,
       "zookeeper-listen": `127.0.0.1:${zookeeperPort}`,
@@ -109,9 +90,8 @@ async function followSeveralServices(servers: string): Promise<void> {
 }
 
 /** True from a release until the next command version is opened. Until then, members can always go back to it. */
-async function knowsAllCommands(name: ReleaseName): Promise<boolean> {
-  if (!releasesSince("1.0.0").includes(name)) return false;
-  const file = join(unpacked.get(name)!.program, "../../state/common/versions.ts");
+async function knowsAllCommands({ program }: Release): Promise<boolean> {
+  const file = join(program, "../../state/common/versions.ts");
   return ((await import(file)) as { readonly commandVersion: number }).commandVersion === commandVersion;
 }
 
@@ -129,79 +109,96 @@ async function mustRefuseToRun(member: MemberProcess): Promise<void> {
 /** So few that a member that was away for a moment needs a snapshot. */
 const retainEntries = 10;
 
-test.each(releaseNames)(
-  "members of the %s release upgrade one by one while clients work, and everything stored is there, also on the way back",
-  async (name) => {
-    const earlier = unpacked.get(name)!;
-    const { cluster, addressesOf } = await startRelease(name, {
-      flags: { "retain-entries": String(retainEntries) },
+test("members of the previous release upgrade one by one while clients work, and everything stored is there, also on the way back", async () => {
+  const { cluster, addressesOf } = await startRelease(earlier, {
+    flags: { "retain-entries": String(retainEntries) },
+  });
+  const [n1, n2, n3] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+  const holders = await storeOneOfEach(addressesOf(n1));
+  await cluster.sameState();
+  const stored = await readAll(addressesOf(n1), holders);
+  const load = await startLoad(cluster, earlier.client);
+
+  /** `program`: undefined for today's release. `bySnapshot`: what it missed comes as a snapshot of the others. */
+  const change = async (
+    step: string,
+    member: MemberProcess,
+    { program, bySnapshot = false }: { program?: string; bySnapshot?: boolean } = {},
+  ): Promise<void> => {
+    const { length: logged } = member.log;
+    const ending = await member.kill("SIGTERM");
+    expect(ending, `${step}: it ends by itself`).toEqual({ code: 0, signal: null });
+    // It still gets what is written while it stops. For a member that is missing the others keep four times as much.
+    const { length: written } = load.registered;
+    await waitFor(() => load.registered.length > written + 5 * retainEntries, {
+      what: `${step}: writes go on`,
     });
-    const [n1, n2, n3] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
-    const holders = await storeOneOfEach(addressesOf(n1));
-    await cluster.sameState();
-    const stored = await readAll(addressesOf(n1), holders);
-    const load = await startLoad(cluster, earlier.client);
-
-    /** `program`: undefined for today's release. `bySnapshot`: what it missed comes as a snapshot of the others. */
-    const change = async (
-      step: string,
-      member: MemberProcess,
-      { program, bySnapshot = false }: { program?: string; bySnapshot?: boolean } = {},
-    ): Promise<void> => {
-      const { length: logged } = member.log;
-      const ending = await member.kill("SIGTERM");
-      expect(ending, `${step}: it ends by itself`).toEqual({ code: 0, signal: null });
-      // It still gets what is written while it stops. For a member that is missing the others keep four times as much.
-      const { length: written } = load.registered;
-      await waitFor(() => load.registered.length > written + 5 * retainEntries, {
-        what: `${step}: writes go on`,
-      });
-      for (const other of bySnapshot ? cluster.others(member.id) : [])
-        expect((await cluster.request(other, "POST", "/v1/cluster/compact")).status).toBe(200);
-      run(member, program);
-      await cluster.ready();
-      const hasSnapshot = member.log.slice(logged).includes("installed snapshot");
-      expect(hasSnapshot || !bySnapshot, `${step}: it got a snapshot`).toBe(true);
-      for (const one of cluster.members)
-        expect(await readAll(addressesOf(one), holders), `${step}: what ${one.id} has`).toMatchObject(stored);
-    };
-    const unknown = news[name];
-    const writeNews = async (): Promise<Answer | null> =>
-      unknown === undefined ? null : cluster.request(n1, "PUT", unknown.path, unknown.body);
-
-    await change("n1 is upgraded", n1);
-    const early = await writeNews();
-    expect(
-      early === null || /upgrade n[23]/.test(String(early.body["detail"])),
-      "what is new has to wait",
-    ).toBe(true);
-    await change("n1 goes back", n1, { program: earlier.program });
-    await change("n1 is upgraded again", n1, { bySnapshot: true });
-    await change("n2 is upgraded", n2);
-    await change("n3 restarts with the earlier release", n3, { program: earlier.program, bySnapshot: true });
-    await change("n3 is upgraded", n3);
-
-    await load.stop();
-    expect(load.failures).toEqual([]);
-    expect(load.calls).toBeGreaterThan(0);
-    expect(load.watched).toEqual(load.registered);
-    await cluster.sameState();
-    expect((await listAt(cluster, "n1", "written")).ids).toEqual(load.registered.toSorted());
-    await mustStillWork(addressesOf(n1), holders);
-
-    await untilUpgraded(cluster);
-    expect((await writeNews())?.status ?? 200, "what is new works").toBeLessThan(300);
-    await cluster.sameState();
-    const last = await readAll(addressesOf(n1), holders);
-    await n1.kill("SIGTERM");
-    run(n1, earlier.program);
-    await ((await knowsAllCommands(name)) ? mustRun(cluster, n1) : mustRefuseToRun(n1));
-    run(n1);
+    for (const other of bySnapshot ? cluster.others(member.id) : [])
+      expect((await cluster.request(other, "POST", "/v1/cluster/compact")).status).toBe(200);
+    run(member, program);
     await cluster.ready();
-    expect(await readAll(addressesOf(n1), holders), "the earlier release has changed nothing").toEqual(last);
-  },
-  900_000,
-);
+    const hasSnapshot = member.log.slice(logged).includes("installed snapshot");
+    expect(hasSnapshot || !bySnapshot, `${step}: it got a snapshot`).toBe(true);
+    for (const one of cluster.members)
+      expect(await readAll(addressesOf(one), holders), `${step}: what ${one.id} has`).toMatchObject(stored);
+  };
+
+  await change("n1 is upgraded", n1);
+  await change("n1 goes back", n1, { program: earlier.program });
+  await change("n1 is upgraded again", n1, { bySnapshot: true });
+  await change("n2 is upgraded", n2);
+  await change("n3 restarts with the earlier release", n3, { program: earlier.program, bySnapshot: true });
+  await change("n3 is upgraded", n3);
+
+  await load.stop();
+  expect(load.failures).toEqual([]);
+  expect(load.calls).toBeGreaterThan(0);
+  expect(load.watched).toEqual(load.registered);
+  await cluster.sameState();
+  expect((await listAt(cluster, "n1", "written")).ids).toEqual(load.registered.toSorted());
+  await mustStillWork(addressesOf(n1), holders);
+
+  await untilUpgraded(cluster);
+  await cluster.sameState();
+  const last = await readAll(addressesOf(n1), holders);
+  await n1.kill("SIGTERM");
+  run(n1, earlier.program);
+  await ((await knowsAllCommands(earlier)) ? mustRun(cluster, n1) : mustRefuseToRun(n1));
+  run(n1);
+  await cluster.ready();
+  expect(await readAll(addressesOf(n1), holders), "the earlier release has changed nothing").toEqual(last);
+}, 900_000);
+
+test("three members of 1.0.0 are killed while clients work, and start on today's release with everything stored", async (context) => {
+  needsCommits(context, releases["1.0.0"]);
+  const { cluster, addressesOf } = await startRelease(await unpackRelease(releases["1.0.0"]));
+  const n1 = cluster.member("n1");
+  const holders = await storeOneOfEach(addressesOf(n1));
+  await cluster.sameState();
+  const stored = await readAll(addressesOf(n1), holders);
+  const acknowledged: string[] = [];
+  const writers = cluster.members.map(async (member) => {
+    const instance = { host: "10.0.0.1", port: 1, ttlMs: 3_600_000 };
+    for (let i = 0; member.isRunning; i += 1) {
+      const id = `${member.id}-${i}`;
+      const path = `/v1/services/written/instances/${id}`;
+      const response = await cluster.request(member, "PUT", path, instance).catch(() => null);
+      if (response?.status === 201) acknowledged.push(id);
+    }
+  });
+  await waitFor(() => acknowledged.length > 50, { what: "writes are acknowledged" });
+  await Promise.all([...cluster.members.map((member) => member.kill()), ...writers]);
+
+  for (const member of cluster.members) run(member);
+  await cluster.ready();
+  await untilUpgraded(cluster);
+  await cluster.sameState();
+  for (const member of cluster.members) {
+    expect(await readAll(addressesOf(member), holders), `what ${member.id} has`).toMatchObject(stored);
+    expect((await listAt(cluster, member.id, "written")).ids).toEqual(expect.arrayContaining(acknowledged));
+  }
+  await mustStillWork(addressesOf(n1), holders);
+});
 
 /** Runs a command. Resolves with what it printed, and rejects if it fails. */
 async function command(program: string, ...args: readonly string[]): Promise<string> {
@@ -210,32 +207,24 @@ async function command(program: string, ...args: readonly string[]): Promise<str
   return stdout;
 }
 
-test.each(
-  releaseNames.flatMap(
-    (name) =>
-      [
-        { clients: name, members: "today" },
-        { clients: "today", members: name },
-      ] as const,
-  ),
-)(
+test.each([
+  { clients: "previous", members: "today" },
+  { clients: "today", members: "previous" },
+] as const)(
   "command line and client of release $clients work with members of release $members",
   async ({ clients, members }) => {
     const { cluster } =
       members === "today"
         ? { cluster: await TestCluster.start({ size: 1 }) }
-        : await startRelease(members, { size: 1 });
+        : await startRelease(earlier, { size: 1 });
     const { clientUrl } = cluster.member("n1");
-    const { program, client } = clients === "today" ? today : unpacked.get(clients)!;
+    const { program, client } = clients === "today" ? today : earlier;
     const rollcall = (line: string): Promise<string> =>
       command(program, "--server", clientUrl, ...line.split(" "));
     await rollcall("register web a1 --host 10.0.0.1 --port 80 --ttl 1h --tag blue");
-    // The first releases do not report the consumers that poll.
-    await rollcall("drain web a1 --reason repair").catch((error: unknown) => {
-      if (clients !== "today" || !String(error).includes("It is not known wh")) throw error;
-    });
+    await rollcall("drain web a1 --reason repair");
     expect(await rollcall("instances web --status any")).toContain("draining");
-    // The undrain of an earlier release is a patch of the status, as providers send it too.
+    // The undrain of 1.4.0 is a patch of the status, as providers send it too.
     const refusal = await rollcall("undrain web a1").then(() => "", String);
     expect(refusal).toMatch(members === "today" ? /`rollcall undrain` of release 2.0/ : /^$/);
     await command(today.program, "--server", clientUrl, "undrain", "web/a1");
@@ -255,19 +244,8 @@ test.each(
   },
 );
 
-test("1.3.0 does not begin empty in a folder that today's release has restored", async () => {
-  const { cluster } = await startRelease("1.3.0", { size: 1 });
-  const [member] = cluster.members as [MemberProcess];
-  await member.kill();
-  await command(today.program, "recover", "--i-accept-data-loss", "--data", member.settings.dataFolder);
-  member.start();
-  expect(await member.ended()).toMatchObject({ code: 1 });
-  expect(member.log).toContain("has not finished");
-});
-
-test.each(releaseNames)("a backup of the %s release is served and restored by today's", async (name) => {
-  const earlier = unpacked.get(name)!;
-  const { cluster, addressesOf } = await startRelease(name, { size: 1 });
+test("a backup of the previous release is served and restored by today's", async () => {
+  const { cluster, addressesOf } = await startRelease(earlier, { size: 1 });
   const [member] = cluster.members as [MemberProcess];
   const holders = await storeOneOfEach(addressesOf(member));
   const stored = await readAll(addressesOf(member), holders);
@@ -300,46 +278,43 @@ test.each(releaseNames)("a backup of the %s release is served and restored by to
   await mustStillWork(addressesOf(member), holders);
 });
 
-test.each(["first", "1.3.0"] as const)(
-  "a write whose response is lost takes effect once while members of the %s release are upgraded",
-  async (name) => {
-    const { cluster } = await startRelease(name, { size: 2 });
-    const [earlier, upgraded] = [cluster.member("n1"), cluster.member("n2")];
-    await upgraded.kill("SIGTERM");
-    run(upgraded);
-    await cluster.ready();
-    const patience = { timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
-    await using direct = new Client.Registry({ servers: upgraded.clientUrl, ...patience });
-    const bodies = {
-      "/v1/services/web/instances/a": (host: string) => ({ host, port: 1, ttlMs: 600_000 }),
-      "/v1/keys/etcd/value?key=a": (value: string) => ({ value }),
-      "/v1/configurations/G/a": (content: string) => ({ content }),
-    };
-    for (const [first, others] of [
-      [earlier, upgraded],
-      [upgraded, earlier],
-    ] as const)
-      for (const [path, bodyWith] of Object.entries(bodies)) {
-        const overwrite = async () => {
-          await direct.call({ method: "PUT", path, body: bodyWith("newer") });
-        };
-        const servers = await losingProxy({ first: first.clientUrl, others: others.clientUrl }, overwrite);
-        await using registry = new Client.Registry({ servers, ...patience });
-        const call = { method: "PUT", path, body: bodyWith("older"), idempotencyKey: first.id } as const;
-        const outcome = await registry.call(call).then(
-          () => "applied",
-          (error: Client.RegistryError) => error.outcome,
-        );
-        expect(outcome, path).toBe(path.includes("instances") ? "applied" : "unknown");
-        if (first === upgraded) await direct.call(call);
-        const { body } = await direct.call<{ instance?: object }>({ method: "GET", path });
-        expect(body.instance ?? body).toMatchObject(bodyWith("newer"));
-      }
-    // The earlier release keeps the same results, and loads them again.
-    await cluster.request(earlier, "POST", "/v1/cluster/compact");
-    await earlier.kill("SIGTERM");
-    run(earlier, unpacked.get(name)!.program);
-    await cluster.ready();
-    await cluster.sameState();
-  },
-);
+test("a write whose response is lost takes effect once while members of the previous release are upgraded", async () => {
+  const { cluster } = await startRelease(earlier, { size: 2 });
+  const [old, upgraded] = [cluster.member("n1"), cluster.member("n2")];
+  await upgraded.kill("SIGTERM");
+  run(upgraded);
+  await cluster.ready();
+  const patience = { timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
+  await using direct = new Client.Registry({ servers: upgraded.clientUrl, ...patience });
+  const bodies = {
+    "/v1/services/web/instances/a": (host: string) => ({ host, port: 1, ttlMs: 600_000 }),
+    "/v1/keys/etcd/value?key=a": (value: string) => ({ value }),
+    "/v1/configurations/G/a": (content: string) => ({ content }),
+  };
+  for (const [first, others] of [
+    [old, upgraded],
+    [upgraded, old],
+  ] as const)
+    for (const [path, bodyWith] of Object.entries(bodies)) {
+      const overwrite = async () => {
+        await direct.call({ method: "PUT", path, body: bodyWith("newer") });
+      };
+      const servers = await losingProxy({ first: first.clientUrl, others: others.clientUrl }, overwrite);
+      await using registry = new Client.Registry({ servers, ...patience });
+      const call = { method: "PUT", path, body: bodyWith("older"), idempotencyKey: first.id } as const;
+      const outcome = await registry.call(call).then(
+        () => "applied",
+        (error: Client.RegistryError) => error.outcome,
+      );
+      expect(outcome, path).toBe(path.includes("instances") ? "applied" : "unknown");
+      if (first === upgraded) await direct.call(call);
+      const { body } = await direct.call<{ instance?: object }>({ method: "GET", path });
+      expect(body.instance ?? body).toMatchObject(bodyWith("newer"));
+    }
+  // The earlier release keeps the same results, and loads them again.
+  await cluster.request(old, "POST", "/v1/cluster/compact");
+  await old.kill("SIGTERM");
+  run(old, earlier.program);
+  await cluster.ready();
+  await cluster.sameState();
+});

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Json } from "../../../../src/api/types.ts";
 import { makeCertificates } from "../../../../src/cli/access/certificates.ts";
-import { releases, type ReleaseName } from "../../../../test/release/releases.ts";
+import { previousRelease, releases } from "../../../../test/release/releases.ts";
 import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { execute, type Namespace } from "./namespace.ts";
 
@@ -15,8 +15,8 @@ export const patience = { withinMs: 600_000, everyMs: 1_000 };
 
 export interface Plan {
   readonly image: string;
-  /** The earlier release on which the month begins, if any. */
-  readonly old: { readonly name: ReleaseName; readonly image: string } | undefined;
+  /** Of the previous release, if the month begins on it. */
+  readonly oldImage: string | undefined;
   readonly members: number;
   /** How many upgrades, and how many rounds of evictions. */
   readonly count: number;
@@ -45,27 +45,19 @@ export class Release {
   }
 
   async install(): Promise<void> {
-    const { image, old, values } = this.plan;
+    const { image, oldImage, values } = this.plan;
     await this.#createSecret();
     const own = [
-      `image=${old?.image ?? image}`,
+      `image=${oldImage ?? image}`,
       `members=${this.members}`,
       "gateways={consul,nacos,etcd,zookeeper,dns}",
-      // The schema of an earlier chart refuses this value.
-      ...(old === undefined ? [dnsReads] : []),
+      // The schema of the chart of 1.4.0 refuses this value.
+      ...(oldImage === undefined ? [dnsReads] : []),
       "backups.storage=1Gi",
     ];
-    const source = old === undefined ? join(root, chart) : await this.#chartOf(old.name);
+    const source = oldImage === undefined ? join(root, chart) : await this.#previousChart();
     await this.namespace.helm("install", "rollcall", source, ...asFlags([...own, ...values]));
     await this.untilRolledOut();
-  }
-
-  /** The manual's step before an upgrade from 1.0.0. */
-  async keepOldAddresses(): Promise<void> {
-    const flags = ["--profile=restricted", `--image=${this.plan.old!.image}`];
-    for (const pod of this.pods) await this.namespace.kubectl("debug", pod, ...flags, "--", "sleep", "1d");
-    const isRunning = "--for=jsonpath={.status.ephemeralContainerStatuses[0].state.running}";
-    await this.namespace.kubectl("wait", "pod", ...this.pods, isRunning);
   }
 
   /** Does not wait for the pods. */
@@ -120,11 +112,11 @@ export class Release {
     await this.namespace.kubectl("create", "secret", "generic", "rollcall", ...files);
   }
 
-  async #chartOf(name: ReleaseName): Promise<string> {
+  async #previousChart(): Promise<string> {
     const file = join(this.folder, "chart.tgz");
     await execute(
       "git",
-      ["archive", "--prefix=rollcall/", `--output=${file}`, `${releases[name]}:${chart}`],
+      ["archive", "--prefix=rollcall/", `--output=${file}`, `${releases[previousRelease]}:${chart}`],
       { cwd: root },
     );
     return file;

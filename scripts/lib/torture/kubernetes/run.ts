@@ -10,9 +10,9 @@ import { startClients } from "./clients.ts";
 import { Namespace } from "./namespace.ts";
 import { Release, type Plan } from "./release.ts";
 import { brokenLimits, linesOf } from "./report.ts";
-import { oldReleases, say, steps } from "./steps.ts";
+import { fromPrevious, say, steps } from "./steps.ts";
 
-const help = `Usage: ./scripts/torture kubernetes --context NAME --image IMAGE [--old-image IMAGE] [--old-release NAME]
+const help = `Usage: ./scripts/torture kubernetes --context NAME --image IMAGE [--old-image IMAGE]
                                     [--steps STEP,...] [--members 3|5] [--count N] [--set NAME=VALUE]...
 
 Installs the chart in a new namespace, takes it through its first month, and removes the namespace. Meanwhile a pod runs
@@ -21,9 +21,8 @@ Needs kubectl, helm, git and openssl.
 
   --context NAME     the context in your kubeconfig. There is no default
   --image IMAGE      the image of this checkout, with its tag. The cluster must get it without a pull secret
-  --old-image IMAGE  the image of the old release, on which the month begins
-  --old-release NAME ${oldReleases.join(" or ")}. By default the release that --steps names, or else 1.0.0
-  --steps STEP,...   all by default, but only the old release's from- step. Always in this order:
+  --old-image IMAGE  the image of the previous release, on which the month begins
+  --steps STEP,...   all by default. Always in this order:
 ${Object.entries(steps)
   .map(([name, { title, cost }]) => `      ${name.padEnd(13)}${title}. May cost ${cost}`)
   .join("\n")}
@@ -72,7 +71,6 @@ function parse(args: readonly string[]): Order {
       context: text,
       image: text,
       "old-image": text,
-      "old-release": text,
       steps: text,
       members: text,
       count: text,
@@ -81,26 +79,19 @@ function parse(args: readonly string[]): Order {
   });
   const { context = "", image = "", "old-image": oldImage = "", set = [] } = values;
   const [members, count] = [Number(values.members ?? 3), Number(values.count ?? 1)];
-  const named = values.steps?.split(",");
-  const wanted = values["old-release"] ?? named?.map((name) => steps[name]?.from).find(Boolean) ?? "1.0.0";
-  const oldRelease = oldReleases.find((name) => name === wanted);
-  if (oldRelease === undefined) throw new Error(`--old-release must be ${oldReleases.join(" or ")}.`);
-  const possible = Object.keys(steps)
-    .filter((name) => name !== "grow" || members === 3)
-    .filter((name) => (steps[name]!.from ?? oldRelease) === oldRelease);
-  const chosen = named ?? possible;
-  const beginsOld = chosen.includes(`from-${oldRelease}`);
+  const possible = Object.keys(steps).filter((name) => name !== "grow" || members === 3);
+  const chosen = values.steps?.split(",") ?? possible;
+  const beginsOld = chosen.includes(fromPrevious);
   // kubectl takes an empty context for the current one.
   if (context === "") throw new Error("Name the cluster with --context.");
   if (image === "") throw new Error("Name the image with --image.");
-  if (beginsOld && oldImage === "") throw new Error(`The step from-${oldRelease} needs --old-image.`);
+  if (beginsOld && oldImage === "") throw new Error(`The step ${fromPrevious} needs --old-image.`);
   if (members !== 3 && members !== 5) throw new Error("--members must be 3 or 5.");
   if (!Number.isInteger(count) || count < 1) throw new Error("--count must be a whole number from 1.");
   if (chosen.some((name) => !possible.includes(name)))
     throw new Error(`--steps takes ${possible.join(", ")}.`);
   const names = possible.filter((name) => chosen.includes(name));
-  const old = beginsOld ? { name: oldRelease, image: oldImage } : undefined;
-  return { context, names, image, old, members, count, values: set };
+  return { context, names, image, oldImage: beginsOld ? oldImage : undefined, members, count, values: set };
 }
 
 async function inNamespace(order: Order): Promise<boolean> {
@@ -127,7 +118,7 @@ async function inNamespace(order: Order): Promise<boolean> {
 }
 
 async function play(release: Release, names: readonly string[], logs: string): Promise<boolean> {
-  console.log(`\nInstall ${release.members} members of ${release.plan.old?.image ?? release.plan.image}`);
+  console.log(`\nInstall ${release.members} members of ${release.plan.oldImage ?? release.plan.image}`);
   await release.install();
   const endStep = await startClients(release);
   await release.untilHealthy();

@@ -1,6 +1,6 @@
 /** What happens to the chart in its first month. The repairs are the recipes of src/manual/kubernetes.md. */
 
-import { releasesSince, type ReleaseName } from "../../../../test/release/releases.ts";
+import { previousRelease } from "../../../../test/release/releases.ts";
 import { waitFor } from "../../../../test/support/time/wait-for.ts";
 import { patience, type Release } from "./release.ts";
 import { timeOfDay, type Cost } from "./report.ts";
@@ -8,15 +8,23 @@ import { timeOfDay, type Cost } from "./report.ts";
 interface Step {
   readonly title: string;
   readonly cost: Cost;
-  /** The release that must be installed for this step. */
-  readonly from?: ReleaseName;
   readonly run: (release: Release) => Promise<void>;
 }
 
-export const oldReleases = releasesSince("1.0.0");
+export const fromPrevious = `from-${previousRelease}`;
 
 export const steps: Readonly<Record<string, Step>> = {
-  ...Object.fromEntries(oldReleases.map((name) => [`from-${name}`, upgradeFrom(name)])),
+  [fromPrevious]: {
+    title: `Upgrade from release ${previousRelease} and its chart`,
+    cost: "nothing",
+    async run(release) {
+      await upgradeAndRollBack(release);
+      await upgradeAllButOne(release);
+      await release.upgrade("partition=0");
+      await release.untilRolledOut();
+      await expectOldPods(release, []);
+    },
+  },
   upgrade: {
     title: "Replace all pods with helm upgrade",
     cost: "nothing",
@@ -85,25 +93,6 @@ export const steps: Readonly<Record<string, Step>> = {
 
 export function say(event: string): void {
   console.log(`  ${timeOfDay()} ${event}`);
-}
-
-function upgradeFrom(name: ReleaseName): Step {
-  // A member of 1.0.0 closes its ports before the Service has removed it.
-  const stopsAtOnce = name === "1.0.0";
-  return {
-    title: `Upgrade from release ${name} and its chart`,
-    cost: stopsAtOnce ? "requests" : "nothing",
-    from: name,
-    async run(release) {
-      if (stopsAtOnce) await release.keepOldAddresses();
-      // Only once, because each rollout takes minutes.
-      if (name === oldReleases.at(-1)) await upgradeAndRollBack(release);
-      await upgradeAllButOne(release);
-      await release.upgrade("partition=0");
-      await release.untilRolledOut();
-      await expectOldPods(release, []);
-    },
-  };
 }
 
 async function upgradeAllButOne(release: Release): Promise<void> {

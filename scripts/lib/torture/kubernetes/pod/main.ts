@@ -28,10 +28,9 @@ const fleet = new Fleet(target, (await lookup("rollcall-dns")).address);
 const traffic = new Traffic(target);
 for (let i = 0; i < 3; i += 1) fleet.grow();
 
-/** A hold would move this step's losses into the next step. Release 1.0.0 has no holds. */
+/** A hold would move this step's losses into the next step. */
 async function holds(): Promise<readonly string[]> {
   const response = await call("GET", "/v1/holds").catch(() => null);
-  if (response?.status === 404) return [];
   if (response?.status !== 200) return ["the holds cannot be read"];
   return (JSON.parse(response.body) as Json<"holds">).holds.length > 0 ? ["expiry is still held"] : [];
 }
