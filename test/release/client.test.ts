@@ -1,5 +1,5 @@
 /**
- * Uses every type, option, method and field of the first release's client library, as a program of that time
+ * Uses every type, option, method and field of the client library of 1.4.0, as a program for that release
  * would. If one is missing or takes something else, `npm run types` names it here.
  */
 
@@ -17,6 +17,8 @@ import {
   type CallDefaults,
   type CallOptions,
   type Candidate,
+  type CheckDeclaration,
+  type CheckState,
   type Clock,
   type Declaration,
   type DeclarationChange,
@@ -48,6 +50,7 @@ import {
   type ServiceOptions,
   type ServiceRequestInit,
   type ServiceState,
+  type ShutDownOptions,
   type TlsOptions,
   type Token,
   type WatchEvent,
@@ -62,7 +65,7 @@ const server: ListeningServer = createServer((_, response) => response.end("hell
 const token: Token = async () => "secret";
 const tls: TlsOptions = { ca: "", cert: Buffer.from(""), key: "" };
 const addresses: Addresses = { web: ["http://127.0.0.1:1"], mail: "smtp://127.0.0.1:25" };
-const options: Required<Omit<RegistryOptions, "drainMs">> = {
+const options: Required<RegistryOptions> = {
   servers: ["http://127.0.0.1:7401"],
   addresses,
   savedListsFolder: "lists",
@@ -73,6 +76,7 @@ const options: Required<Omit<RegistryOptions, "drainMs">> = {
   attemptTimeoutMs: 60_000,
   watchIdleMs: 60_000,
   deregisterOnExit: false,
+  drainMs: 0,
   shutdownMs: 1_000,
   fetch,
 };
@@ -90,13 +94,31 @@ const change: Required<DeclarationChange> = {
   ttlMs: 60_000,
 };
 const health: HealthCheck = async (_signal: AbortSignal) => true;
-const declaration: Required<Omit<Declaration, "checks">> = {
+const check: Required<CheckDeclaration> = {
+  kind: "http",
+  id: "web",
+  port: 1,
+  path: "/health",
+  headers: {},
+  grpcService: "web",
+  tls: true,
+  serverName: "web",
+  skipVerify: false,
+  intervalMs: 60_000,
+  timeoutMs: 1_000,
+  successesBeforePassing: 1,
+  failuresBeforeWarning: 1,
+  failuresBeforeCritical: 1,
+};
+const shutDown: Required<ShutDownOptions> = { drainMs: 0, shutdownMs: 1_000, stop: () => {}, signal };
+const declaration: Required<Declaration> = {
   ...change,
   service: "web",
   namespace: "default",
   id: "a1",
   server,
   health,
+  checks: [check],
   load: () => 0.5,
 };
 const call: Required<CallOptions> = { signal, timeoutMs: 60_000 };
@@ -184,7 +206,10 @@ const got = [
     "tags",
   ),
   ...has<Instance>("metadata", "status", "ttlMs", "incarnation", "revision", "registeredAt", "suspect"),
-  ...has<ServiceList>("namespace", "service", "revision", "protected", "instances"),
+  ...has<Instance>("protocol", "checks"),
+  ...has<CheckState>("id", "name", "kind", "target", "intervalMs", "ttlMs", "status", "output", "since"),
+  ...has<CheckState>("member", "silentFor", "held"),
+  ...has<ServiceList>("namespace", "service", "revision", "protected", "trafficSplit", "instances"),
   ...has<Discovery>("source", "instances"),
   ...has<AnswerSource>("cluster", "member", "leader", "term", "revision", "staleMs", "requestId"),
   ...has<Answer<string>>("status", "body", "source", "sentAt", "firstSentAt"),
@@ -196,15 +221,16 @@ const got = [
   ...has<ServiceState>("instances", "revision", "ageMs", "stale", "source", "lastError"),
   ...has<RegistryError>("code", "status", "outcome", "retryable", "retryAfterMs", "requestId"),
   ...has<RegistryError>("server", "errors", "message", "cause"),
-  ...has<RegistryEvents>("waiting", "registered", "lost", "regained", "superseded", "attempt", "ejected"),
-  ...has<RegistrationEvents>("waiting", "registered", "lost", "regained", "superseded"),
+  ...has<RegistryEvents>("waiting", "registered", "lost", "regained", "superseded", "refused"),
+  ...has<RegistryEvents>("attempt", "ejected"),
+  ...has<RegistrationEvents>("waiting", "registered", "lost", "regained", "superseded", "refused"),
   ...has<ServiceEvents>("change", "stale", "fresh", "attempt", "ejected"),
 ];
 const events: readonly WatchEvent["type"][] = ["snapshot", "put", "delete", "service", "sync"];
 const codes: readonly RegistryErrorCode[] = ["unreachable", "timeout", "no_instances", "closed", "no_leader"];
 const states: readonly RegistrationState[] = ["registering", "registered", "lost", "superseded", "closed"];
 
-test("a program for the first release runs", async () => {
+test("a program for 1.4.0 runs", async () => {
   expect([got, events, codes, states, policies, watchQuery, rawCall, clock, options].length).toBe(9);
   const fake = await TestRegistry.start(1);
   const { addresses: _, savedListsFolder: __, tls: ___, ...usual } = options;
@@ -214,7 +240,7 @@ test("a program for the first release runs", async () => {
     await fake.stop();
   });
   server.listen(0, "127.0.0.1");
-  const { port: _port, ...declared } = declaration;
+  const { port: _port, checks: _checks, ...declared } = declaration;
   const registration: Registration = await registry.register(declared, call);
   const service: Service = registry.service("web", serviceOptions);
   await service.ready({ min: 1, timeoutMs: 60_000, signal });
@@ -239,6 +265,7 @@ test("a program for the first release runs", async () => {
     true,
   ]);
   expect(registration.leaseRemainingMs()).toBeGreaterThan(0);
+  expect(registration.lastError).toBeNull();
   expect(registry.registrations).toEqual([registration]);
   expect([service.name, service.instances.length, service.ejected, service.state.stale]).toEqual([
     "web",
@@ -249,9 +276,10 @@ test("a program for the first release runs", async () => {
   await service.close();
   expect(await registration.close(call)).toBe(true);
   await expect(registry.instance({ service: "web", id: "a1" })).rejects.toThrow(RegistryError);
+  expect(await registry.shutDown(shutDown)).toBe(true);
 });
 
-test("a test for the first release runs", async () => {
+test("a test for 1.4.0 runs", async () => {
   const fake = await TestRegistry.start(2, 0);
   const registry = new Registry({ servers: fake.urls });
   onTestFinished(async () => {

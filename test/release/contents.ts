@@ -1,7 +1,8 @@
 /** Stores one of everything that a cluster can keep, and reads it back, through the protocol that each came with. */
 
 import { once } from "node:events";
-import { createServer, type AddressInfo, type Server } from "node:net";
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
 import { expect, onTestFinished } from "vitest";
 import { EtcdClient } from "../support/clients/etcd-client.ts";
 import { waitFor } from "../support/time/wait-for.ts";
@@ -21,7 +22,7 @@ export interface Addresses {
 export interface Holders {
   /** A ZooKeeper session that holds a node. */
   readonly session: ZooKeeperClient;
-  /** The leader connects to it again and again, to check the instance `checked`. */
+  /** The leader connects to it again and again, to run the checks of Consul and Nacos clients. */
   readonly checked: Server;
 }
 
@@ -44,7 +45,7 @@ interface ConsulEntry {
 
 type ConsulSession = Readonly<Record<"ID" | "Name" | "Behavior" | "LockDelay" | "TTL", unknown>>;
 
-async function ask(
+export async function ask(
   method: string,
   url: string,
   body?: object | string,
@@ -64,13 +65,18 @@ async function ask(
   return text === "" ? null : JSON.parse(text);
 }
 
-export async function storeOneOfEach({
-  http,
-  consul,
-  etcd,
-  zookeeperPort,
-  nacos,
-}: Addresses): Promise<Holders> {
+/** A healthy server for the checks. It ends with the test. */
+export async function startChecked(port = 0): Promise<Server> {
+  const server = createServer((_, response) => response.end()).listen(port, "127.0.0.1");
+  await once(server, "listening");
+  onTestFinished(() => void server.close().closeAllConnections());
+  return server;
+}
+
+export async function storeOneOfEach(
+  { http, consul, etcd, zookeeperPort, nacos }: Addresses,
+  given?: Server,
+): Promise<Holders> {
   const full = {
     host: "10.0.0.1",
     port: 8443,
@@ -138,12 +144,11 @@ export async function storeOneOfEach({
     Check: { CheckID: "beat", TTL: "1h", Status: "passing", DeregisterCriticalServiceAfter: "2h" },
   });
 
-  const checked = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
-  onTestFinished(() => void checked.close());
-  await once(checked, "listening");
+  const checked = given ?? (await startChecked());
+  const { port } = checked.address() as AddressInfo;
   await ask("PUT", `${consul}/v1/agent/service/register`, {
     Name: "checked",
-    Check: { TCP: `127.0.0.1:${(checked.address() as AddressInfo).port}`, Interval: "1s" },
+    Check: { TCP: `127.0.0.1:${port}`, Interval: "1s" },
   });
 
   await ask("POST", `${http}/eureka/apps/ORDERS`, {
@@ -174,7 +179,7 @@ export async function storeOneOfEach({
   await session.create("/jobs", "list", flags.container);
   await session.create("/jobs/lock-", "mine", flags.ephemeralSequential);
   await session.create("/jobs/kept", "for ever");
-  if (nacos !== null) await storeLaterKinds(http, nacos);
+  if (nacos !== null) await storeLaterKinds(http, nacos, port);
   return { session, checked };
 }
 
@@ -190,11 +195,11 @@ async function askNacos(method: string, url: string): Promise<string> {
 }
 
 /** What came after the first release. */
-async function storeLaterKinds(http: string, nacos: string): Promise<void> {
+async function storeLaterKinds(http: string, nacos: string, checkedPort: number): Promise<void> {
   await ask("PUT", `${http}/v1/services/shop/settings`, { trafficSplit: { "2.1.0": 10 } });
   for (const content of ["colour: red", "colour: grün"])
     await askNacos("POST", `${nacos}${configuration}&type=yaml&content=${encodeURIComponent(content)}`);
-  const instance = "ip=10.0.0.8&port=8080&weight=2.5&clusterName=east&ephemeral=false";
+  const instance = `ip=127.0.0.1&port=${checkedPort}&weight=2.5&clusterName=east&ephemeral=false`;
   await askNacos("POST", `${nacos}/nacos/v1/ns/instance?${nacosService}&${instance}&metadata={"zone":"d"}`);
 }
 
@@ -222,7 +227,7 @@ async function readLaterKinds(http: string, nacos: string): Promise<object> {
 /** Everything that `storeOneOfEach` has stored, as this member shows it, without times that pass. */
 export async function readAll(
   { http, consul, etcd, zookeeperPort, nacos }: Addresses,
-  { session }: Partial<Holders>,
+  { session }: { readonly session?: Pick<ZooKeeperClient, "session" | "seen"> },
 ) {
   const read = async (url: string): Promise<unknown> => withoutTimes(await ask("GET", url));
   const list = async (path: string): Promise<object> => {
@@ -330,7 +335,7 @@ export async function mustStillWork({ http, consul }: Addresses, { checked }: Ho
   });
 }
 
-function withoutTimes(answer: unknown): unknown {
+export function withoutTimes(answer: unknown): unknown {
   return JSON.parse(JSON.stringify(answer), function (this: object, name, value: unknown) {
     // Cluster time stands still during an outage. A held instance then gets a later `leavesAt`, in a new revision.
     const isOfHold = name === "leavesAt" || (name === "revision" && "held" in this);

@@ -61,7 +61,7 @@ export class ZooKeeperClient {
   }
 
   /** Continues the session of `before`, or begins a new one. */
-  async start(timeoutMs = 4_000, before?: ZooKeeperClient): Promise<this> {
+  async start(timeoutMs = 4_000, before?: Pick<ZooKeeperClient, "session" | "seen">): Promise<this> {
     const { id, password } = before?.session ?? this.session;
     const request = new JuteWriter().int(0).long(before?.seen ?? 0);
     this.#socket.write(request.int(timeoutMs).long(id).buffer(password).boolean(false).frame());
