@@ -80,8 +80,14 @@ export const layers: Readonly<Record<string, Layer>> = {
     outside: anything,
   },
 
-  "serving/listeners": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
-  "serving/logins": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
+  "serving/listeners": {
+    imports: ["serving", "state", "api", "base/net", "base/text", "base/lib"],
+    outside: anything,
+  },
+  "serving/logins": {
+    imports: ["serving", "state", "api", "base/net", "base/text", "base/lib"],
+    outside: anything,
+  },
   "serving/metrics": { imports: ["api", "base/observability", "base/lib"], outside: anything },
   "serving/prober": {
     imports: ["serving/listeners/grpc", "cluster/runtime", "state", "base/net", "base/lib"],
@@ -96,6 +102,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "api",
       "base/observability",
       "base/net/networks.ts",
+      "base/text",
       "base/lib",
     ],
     outside: anything,
@@ -162,9 +169,10 @@ export const layers: Readonly<Record<string, Layer>> = {
   "api/diagnosis": { imports: ["api/types.ts", "base/lib"], outside: "nothing" },
 
   "base/observability": { imports: ["base/lib"], outside: anything },
-  "base/config": { imports: ["base/net/networks.ts", "base/lib"], outside: anything },
+  "base/config": { imports: ["base/net/networks.ts", "base/text", "base/lib"], outside: anything },
   "base/net/networks.ts": { imports: [], outside: anything },
   "base/net": { imports: ["base/net/networks.ts", "base/lib"], outside: anything },
+  "base/text": { imports: [], outside: anything },
   "base/lib": { imports: [], outside: ["msgpackr/pack"] },
 
   client: { imports: ["base/lib"], outside: "node only" },
@@ -218,6 +226,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "base/config",
       "base/observability",
       "base/net/networks.ts",
+      "base/text",
       "base/lib",
     ],
     outside: anything,

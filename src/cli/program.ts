@@ -5,7 +5,7 @@
 
 import { Command, CommanderError, type OptionValues } from "commander";
 import { StartError } from "../base/config/start-error.ts";
-import { nearestName } from "../base/lib/nearest-name.ts";
+import { nearestName } from "../base/text/nearest-name.ts";
 import { RegistryError } from "../client/errors.ts";
 import { addGlobalOptions, trustCa, type GlobalOptions } from "./global-options.ts";
 import { refuseEmptyValues } from "./empty-values.ts";

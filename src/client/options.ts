@@ -2,7 +2,6 @@
  * The options of a registry and of an instance. Unknown ones are refused: plain JavaScript would ignore a misspelt one.
  */
 
-import { nearestName } from "../base/lib/nearest-name.ts";
 import type { ElectionOptions } from "./provider/election.ts";
 import { RegistryError } from "./errors.ts";
 import type { ListeningServer } from "./provider/listening-server.ts";
@@ -151,7 +150,6 @@ export function checkOptions<Call extends keyof OptionsOf>(call: Call, given: Op
   if (unknown === undefined) return;
   // Other libraries use this name.
   const isService = call === "register" && unknown === "name";
-  const meant = isService ? "service" : nearestName(unknown, known);
-  const hint = meant === null ? `Its options are ${known.join(", ")}.` : `Did you mean ${meant}?`;
+  const hint = isService ? "Did you mean service?" : `Its options are ${known.join(", ")}.`;
   throw new RegistryError("invalid_argument", `${call} has no option ${unknown}. ${hint}`);
 }

@@ -4,14 +4,14 @@ import { Registry } from "../../src/client/registry.ts";
 /** As plain JavaScript gives it. */
 const misspelt = (option: string): object => ({ [option]: 1 });
 
-test("a misspelt option is an error with the name that was probably meant", async () => {
+test("a misspelt option is an error that lists the right ones", async () => {
   expect(() => new Registry(misspelt("timeoutMS"))).toThrow(
-    "[invalid_argument] new Registry has no option timeoutMS. Did you mean timeoutMs?",
+    /^\[invalid_argument\] new Registry has no option timeoutMS\. Its options are .*timeoutMs/,
   );
   await using registry = new Registry({ addresses: {}, deregisterOnExit: false });
-  expect(() => registry.service("web", misspelt("perferZone"))).toThrow("Did you mean preferZone?");
+  expect(() => registry.service("web", misspelt("perferZone"))).toThrow(/no option perferZone.*preferZone/);
   await expect(registry.register({ service: "web", ...misspelt("healt") })).rejects.toThrow(
-    "Did you mean health?",
+    /no option healt\..*health/,
   );
   await expect(registry.register({ service: "web", ...misspelt("name") })).rejects.toThrow(
     "Did you mean service?",

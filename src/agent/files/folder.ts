@@ -2,7 +2,7 @@
 
 import { lstatSync, readdirSync, readFileSync, readlinkSync, statSync, type Stats } from "node:fs";
 import { join } from "node:path";
-import { decodeText } from "../../base/lib/decode-text.ts";
+import { decodeText } from "../../base/text/decode-text.ts";
 import { printableLine } from "../../base/lib/printable.ts";
 import { finish, type Steps } from "../../base/lib/steps.ts";
 import { isWildcardAddress } from "../../protocols/consul/translation/definition-fields.ts";

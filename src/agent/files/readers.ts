@@ -3,7 +3,7 @@
  * repeated blocks, and zod would add 8 MiB on every machine.
  */
 
-import { nearestName } from "../../base/lib/nearest-name.ts";
+import { nearestName } from "../../base/text/nearest-name.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { Fault, type Field, type Scalar, type Value } from "./tree.ts";
 

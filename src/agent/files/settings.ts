@@ -3,7 +3,7 @@
  * machine would be less protected without it. https://developer.hashicorp.com/consul/docs/reference/agent
  */
 
-import { nearestName } from "../../base/lib/nearest-name.ts";
+import { nearestName } from "../../base/text/nearest-name.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import type { Settings } from "./contract.ts";
 import { fieldsOf, flag, hasContent, map, oneOf, text, token, whole, type Reader } from "./readers.ts";

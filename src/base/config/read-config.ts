@@ -1,6 +1,6 @@
 /** Merges flags, environment, config file and defaults into one `Config`, in this order of precedence. */
 
-import { nearestName } from "../lib/nearest-name.ts";
+import { nearestName } from "../text/nearest-name.ts";
 import { parseJsonFile, type JsonFile } from "./json-file.ts";
 import { ConfigError } from "./start-error.ts";
 import { flagOf, optionNames, options, variableOf, type Config, type OptionName } from "./options.ts";

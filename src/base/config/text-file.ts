@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from "node:fs";
-import { decodeText, type DecodeOptions } from "../lib/decode-text.ts";
+import { decodeAnyBytes, decodeText, type DecodeOptions } from "../text/decode-text.ts";
 import { ConfigError } from "./start-error.ts";
 
 const reasons: Readonly<Record<string, string>> = {
@@ -43,7 +43,10 @@ export function readFirstLine(what: string, path: string): string {
 
 /** Certificates or a key. OpenSSL skips the text around them, which may be in any encoding. */
 export function readPem(what: string, path: string): string {
-  const text = readFileText(what, path, { replaces: true });
+  const text = decodeAnyBytes(readFileBytes(what, path));
   if (text.trim() === "" || text.includes("-----BEGIN ")) return text;
-  throw unreadable(what, new Error("it is not PEM, which has a line that begins with -----BEGIN"));
+  throw unreadable(
+    what,
+    new Error("it is not PEM, which has a line that begins with -----BEGIN. UTF-16 needs a byte order mark"),
+  );
 }

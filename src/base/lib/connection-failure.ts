@@ -9,6 +9,7 @@ const reasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: connectionRefused,
   ECONNRESET: closedByOtherSide,
   EPIPE: closedByOtherSide,
+  UND_ERR_SOCKET: closedByOtherSide,
   ENOTFOUND: "its host name cannot be resolved",
   EAI_AGAIN: "its host name cannot be resolved",
   EHOSTUNREACH: "no route to that host",

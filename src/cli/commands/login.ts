@@ -1,7 +1,7 @@
 import { Option, type Command } from "commander";
 import { toTheSecond } from "../../base/lib/in-words.ts";
 import type { Json } from "../../api/types.ts";
-import { decodeText } from "../../base/lib/decode-text.ts";
+import { decodeText } from "../../base/text/decode-text.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Api } from "../requests/api.ts";
 import { numberBetween } from "../arguments.ts";

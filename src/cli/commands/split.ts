@@ -1,7 +1,7 @@
 import type { Json, ServiceSettings } from "../../api/types.ts";
 import { leftoversInWords, percentInWords, sharesOf } from "../../api/diagnosis/split.ts";
 import { printableLine } from "../../base/lib/printable.ts";
-import { nearestName } from "../../base/lib/nearest-name.ts";
+import { nearestName } from "../../base/text/nearest-name.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { sumOf, type TrafficSplit } from "../../base/lib/traffic-split.ts";
 import { readName, writeName } from "../../base/lib/written-names.ts";

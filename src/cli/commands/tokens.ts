@@ -1,6 +1,6 @@
 import { Option, type Command } from "commander";
 import { grantsInWords, grantsJson, grantsOf, type AccessToken } from "../../base/lib/access-token.ts";
-import { nearestName } from "../../base/lib/nearest-name.ts";
+import { nearestName } from "../../base/text/nearest-name.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";

@@ -1,7 +1,7 @@
 /** Reads the file of `register --file`: one instance, or a list of them. The server checks their fields. */
 
 import { parseJsonFile } from "../../base/config/json-file.ts";
-import { decodeText } from "../../base/lib/decode-text.ts";
+import { decodeText } from "../../base/text/decode-text.ts";
 import { bytesOfFile } from "../stores/contents.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 

@@ -8,7 +8,7 @@ import type { Api } from "./api.ts";
 import { instancePath, queryString, servicesPath, servicePath } from "../../client/cluster/paths.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
-import { nearestName } from "../../base/lib/nearest-name.ts";
+import { nearestName } from "../../base/text/nearest-name.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
 

@@ -7,7 +7,7 @@ import { keyAsText, keyFromText } from "../../api/key-text.ts";
 import type { ExportedKey } from "../../api/types.ts";
 import { parseJsonFile, type JsonFile } from "../../base/config/json-file.ts";
 import { readBase64 } from "../../base/lib/base64.ts";
-import { decodeText } from "../../base/lib/decode-text.ts";
+import { decodeText } from "../../base/text/decode-text.ts";
 
 export function encodeKeyFile(store: KeyStoreName, keys: readonly ExportedKey[]): Buffer {
   // One key a line, so that grep and diff work.

@@ -4,7 +4,7 @@
  */
 
 import { hostOfUrl } from "../../base/lib/host-and-port.ts";
-import { memoize } from "../../base/lib/memoize.ts";
+import { memoize } from "../../base/text/memoize.ts";
 import { isLoopback } from "../../base/net/ip-address.ts";
 import type { Caller } from "../../serving/contract.ts";
 

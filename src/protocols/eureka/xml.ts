@@ -4,7 +4,7 @@
  */
 
 import { parseXml, XmlElement } from "@rgrove/parse-xml";
-import { memoize } from "../../base/lib/memoize.ts";
+import { memoize } from "../../base/text/memoize.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 
 const entities = {

@@ -3,7 +3,7 @@
  * four have the name by which the client has asked.
  */
 
-import { memoize } from "../../base/lib/memoize.ts";
+import { memoize } from "../../base/text/memoize.ts";
 import * as of from "./messages.ts";
 
 const typePrefix = "type.googleapis.com/";

@@ -4,7 +4,7 @@ import type { ProtocolServer } from "../../serving/listeners/acceptor.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import { Feeds } from "../../serving/follow/feeds.ts";
 import type { Policy } from "../../serving/policy.ts";
-import { memoize } from "../../base/lib/memoize.ts";
+import { memoize } from "../../base/text/memoize.ts";
 import { streaming } from "../../serving/listeners/grpc/method.ts";
 import type { Message } from "../../serving/listeners/grpc/protobuf.ts";
 import { grpcServer } from "../../serving/listeners/grpc/server.ts";

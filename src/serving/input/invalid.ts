@@ -3,7 +3,7 @@
 import type { z } from "zod";
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError, type FieldError } from "../../base/lib/errors.ts";
-import { nearestName } from "../../base/lib/nearest-name.ts";
+import { nearestName } from "../../base/text/nearest-name.ts";
 
 /** A hostile body could have a million errors, and nobody reads more than a few. */
 const errorsMax = 20;

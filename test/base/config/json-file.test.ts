@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseJsonFile } from "../../../src/base/config/json-file.ts";
-import { decodeText } from "../../../src/base/lib/decode-text.ts";
+import { decodeText } from "../../../src/base/text/decode-text.ts";
 
 const text = '{"id": "n1", "größe": 5}';
 const encodings: readonly [who: string, bytes: Buffer][] = [
@@ -8,13 +8,21 @@ const encodings: readonly [who: string, bytes: Buffer][] = [
   ["an old editor of Windows", Buffer.from(`\ufeff${text}`)],
   ["PowerShell 5", Buffer.from(`\ufeff${text}`, "utf16le")],
   ["Notepad as big-endian", Buffer.from(`\ufeff${text}`, "utf16le").swap16()],
-  ["iconv as UTF-16LE", Buffer.from(text, "utf16le")],
-  ["iconv as UTF-16BE", Buffer.from(text, "utf16le").swap16()],
   ["an editor with the line breaks of Windows", Buffer.from(text.replaceAll(" ", "\r\n"))],
 ];
 
 test.each(encodings)("a file that %s has saved is understood", (_who, bytes) => {
   expect(parseJsonFile(decodeText(bytes)).value).toEqual({ id: "n1", größe: 5 });
+});
+
+test("UTF-16 without a byte order mark is refused as such, also by a reader that takes wrong bytes", () => {
+  for (const bytes of [Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()])
+    for (const replaces of [false, true])
+      expect(() => decodeText(bytes, { replaces })).toThrow("UTF-16 without a byte order mark");
+});
+
+test("a replacement character that is in the file is text like any other", () => {
+  expect(decodeText(Buffer.from("a\ufffd"))).toBe("a\ufffd");
 });
 
 test("comments and a comma too many are understood, and lines are counted with them", () => {

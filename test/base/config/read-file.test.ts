@@ -50,7 +50,7 @@ test("a token or a password is read as Windows saves it, or the cause is named",
     "F cannot be read: a character in line 2 is not UTF-8, so save the file as UTF-8.",
   );
   const utf32 = Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]);
-  expect(() => readFirstLine("F", fileWith(utf32))).toThrow("it is not text in UTF-8 or UTF-16");
+  expect(() => readFirstLine("F", fileWith(utf32))).toThrow("it has zero bytes");
 });
 
 test("a certificate is read in UTF-16, and one in DER is refused as such", () => {

@@ -41,6 +41,13 @@ test("a variable may be in lower case and lack a scheme, and a wrong one is not 
   );
 });
 
+test("a password may have a percent sign that begins no escape", () => {
+  const proxy = proxyFor(new URL("https://id.example.com"), {
+    HTTPS_PROXY: "http://ada:5%x%40@proxy.example",
+  });
+  expect(decodeURIComponent(proxy!.password)).toBe("5%x@");
+});
+
 test("a request without TLS never goes through a proxy", () => {
   expect(proxyFor(new URL("http://127.0.0.1:8080"), { HTTPS_PROXY, HTTP_PROXY: HTTPS_PROXY })).toBeNull();
 });
@@ -83,15 +90,15 @@ test("a member reaches its issuer through a proxy, and still checks the issuer's
 
 /**
  * Sends the first byte of the issuer's ServerHello, which is always the same, ahead of the rest. It has to arrive after the
- * member has made its request, and before Node gives that request its socket. Only the diagnostics channel runs in between.
+ * member has its tunnel, and before the request gets its socket. Only the diagnostics channel runs in between.
  */
 function relayAtOnce(member: Duplex, issuer: Duplex): void {
   const tlsHandshake = 22;
   const sendFirstByte = (): void => {
-    unsubscribe("http.client.request.created", sendFirstByte);
+    unsubscribe("undici:proxy:connected", sendFirstByte);
     member.write(Buffer.of(tlsHandshake));
   };
-  subscribe("http.client.request.created", sendFirstByte);
+  subscribe("undici:proxy:connected", sendFirstByte);
   async function* withoutFirstByte(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     let skipped = 1;
     for await (const chunk of chunks) {
@@ -117,9 +124,6 @@ test("the refusal of a proxy names the proxy, and not its password", async () =>
   await useProxy(issuer, "hunter2");
   const { exchange, logged } = await withIssuer(issuer);
   const { status, json } = await exchange(await issuer.jwt());
-  expect([status, json.detail]).toEqual([
-    503,
-    expect.stringMatching(/through the proxy 127\S+ .* status 407/),
-  ]);
+  expect([status, json.detail]).toEqual([503, expect.stringMatching(/through the proxy 127\S+ .*407/)]);
   expect(JSON.stringify(logged)).not.toContain("hunter2");
 });

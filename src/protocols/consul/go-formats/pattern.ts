@@ -1,7 +1,7 @@
 /** Regular expressions from clients, in Go's syntax. RE2 matches in linear time, which JavaScript's engine does not. */
 
 import { RE2JS } from "re2js";
-import { memoize } from "../../../base/lib/memoize.ts";
+import { memoize } from "../../../base/text/memoize.ts";
 import { invalidArgument, preview } from "../../../serving/input/invalid.ts";
 
 /** Compiling takes up to 10 µs for each instruction. */

@@ -1,7 +1,7 @@
 /** What a member or an agent says about its process and its machine, in Consul's format. Agents load no more than this. */
 
 import { cpus, freemem, hostname, platform, release, totalmem, uptime } from "node:os";
-import { memoize } from "../../../base/lib/memoize.ts";
+import { memoize } from "../../../base/text/memoize.ts";
 
 /** Clients look at it to find out what they may use. This API is that of this release, without the service mesh. */
 export const version = "1.20.0";

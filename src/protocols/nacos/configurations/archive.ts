@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { stringify } from "yaml";
 import type { ConfigurationName } from "../../../state/keyspace/configuration-keys.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
-import { decodeText } from "../../../base/lib/decode-text.ts";
+import { decodeText } from "../../../base/text/decode-text.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { printableLine } from "../../../base/lib/printable.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
@@ -89,12 +89,15 @@ interface Archive {
 }
 
 /** Validates everything before anything is imported. Throws `invalid_argument`, `too_large` or `forbidden`. */
-export function readArchive(caller: Caller, zip: Uint8Array, namespace: string): Promise<Archive> {
-  return inTurns(archiveIn(caller, zip, namespace), caller);
+export async function readArchive(caller: Caller, zip: Uint8Array, namespace: string): Promise<Archive> {
+  return inTurns(archiveIn(caller, await filesInZip(zip), namespace), caller);
 }
 
-function* archiveIn(caller: Caller, zip: Uint8Array, namespace: string): Steps<Archive> {
-  const files = yield* filesInZip(zip);
+function* archiveIn(
+  caller: Caller,
+  files: ReadonlyMap<string, ZippedFile>,
+  namespace: string,
+): Steps<Archive> {
   const root = rootOf([...files.keys()].filter((path) => !addedBySystem.test(path)));
   const metadata = yield* metadataText(files.get(root + metadataFile));
   const listed = metadata === undefined ? [] : yield* readMetadata(metadata);

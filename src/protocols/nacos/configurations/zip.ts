@@ -3,6 +3,7 @@
 import { isUtf8 } from "node:buffer";
 import { crc32, deflateRawSync } from "node:zlib";
 import { Inflate, Zip, type ZipInputFile } from "fflate";
+import { fromBufferPromise, type Entry } from "yauzl";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
 
@@ -47,93 +48,48 @@ export interface ZippedFile {
 }
 
 /**
- * The files by path, without folders. Throws `invalid_argument` or `too_large`. This reads the directory itself, because
- * fflate does not give the CRC, and guesses where a file ends if its sizes follow it. The format:
- * https://pkware.cachefly.net/webdocs/casestudies/APPNOTE.TXT
+ * The files by path, without folders. Throws `invalid_argument` or `too_large`. yauzl reads the directory, because fflate
+ * does not give the CRC, and guesses where a file ends if its sizes follow it.
  */
-export function* filesInZip(bytes: Uint8Array): Steps<Map<string, ZippedFile>> {
+export async function filesInZip(bytes: Uint8Array): Promise<Map<string, ZippedFile>> {
   const zip = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const files = new Map<string, ZippedFile>();
   let [unpackedBytes, packedBytes] = [0, 0];
   try {
-    const { count, start } = directoryOf(zip);
-    for (let [i, at] = [0, start]; i < count; i += 1) {
-      const { file, end } = entryAt(zip, at);
-      at = end;
-      unpackedBytes += file.size;
-      packedBytes += file.packed.length;
-      if (i >= unpackedMax.files || unpackedBytes > unpackedMax.bytes)
+    const directory = await fromBufferPromise(zip, { decodeStrings: false, validateEntrySizes: false });
+    for await (const entry of directory.eachEntry()) {
+      const { uncompressedSize: size, compressedSize, crc32: crc, compressionMethod: method } = entry;
+      const path = pathOf(entry);
+      unpackedBytes += size;
+      packedBytes += compressedSize;
+      if (directory.entriesRead > unpackedMax.files || unpackedBytes > unpackedMax.bytes)
         throw new RollcallError(
           "too_large",
-          `A ZIP may have ${unpackedMax.files} files, and ${unpackedMax.bytes} bytes in all. This one exceeds that at ${file.path}.`,
+          `A ZIP may have ${unpackedMax.files} files, and ${unpackedMax.bytes} bytes in all. This one exceeds that at ${path}.`,
         );
+      if (entry.isEncrypted()) throw unreadable(`${path} is encrypted`);
       if (packedBytes > zip.length) throw unreadable("its files overlap");
-      if (files.has(file.path)) throw unreadable(`${file.path} occurs twice`);
-      if (file.path !== "" && !file.path.endsWith("/")) files.set(file.path, file);
-      yield;
+      if (files.has(path)) throw unreadable(`${path} occurs twice`);
+      if (path === "" || path.endsWith("/")) continue;
+      const { fileDataStart: start } = await directory.readLocalFileHeaderPromise(entry, { minimal: true });
+      files.set(path, { path, size, crc, method, packed: zip.subarray(start, start + compressedSize) });
     }
   } catch (error) {
-    throw error instanceof RangeError ? damagedDirectory() : error;
+    throw error instanceof RollcallError ? error : unreadable((error as Error).message.replace(/\.$/, ""));
   }
   return files;
-}
-
-/** In place of a size or an offset: the value is in a field of ZIP64. Programs that write to a pipe use these. */
-const inZip64 = 0xffff_ffff;
-
-function directoryOf(zip: Buffer): { readonly count: number; readonly start: number } {
-  const end = zip.lastIndexOf("PK\x05\x06");
-  if (end < 0) throw unreadable("it is not a ZIP, or its end is missing");
-  const locator = end - 20;
-  if (locator < 0 || !hasAt(zip, locator, "PK\x06\x07"))
-    return { count: zip.readUInt16LE(end + 10), start: zip.readUInt32LE(end + 16) };
-  const end64 = longAt(zip, locator + 8);
-  return { count: longAt(zip, end64 + 32), start: longAt(zip, end64 + 48) };
-}
-
-function entryAt(zip: Buffer, at: number): { readonly file: ZippedFile; readonly end: number } {
-  if (!hasAt(zip, at, "PK\x01\x02")) throw damagedDirectory();
-  const nameEnd = at + 46 + zip.readUInt16LE(at + 28);
-  const extraEnd = nameEnd + zip.readUInt16LE(at + 30);
-  const extra = zip.subarray(nameEnd, extraEnd);
-  const path = pathOf(zip.subarray(at + 46, nameEnd), extra);
-  if ((zip.readUInt16LE(at + 8) & 1) !== 0) throw unreadable(`${path} is encrypted`);
-  let longs = 0;
-  const [size = 0, packedSize = 0, header = 0] = [24, 20, 42]
-    .map((field) => zip.readUInt32LE(at + field))
-    .map((value) => (value === inZip64 ? longAt(extraField(extra, 1), 8 * longs++) : value));
-  if (!hasAt(zip, header, "PK\x03\x04")) throw damagedDirectory();
-  const start = header + 30 + zip.readUInt16LE(header + 26) + zip.readUInt16LE(header + 28);
-  const packed = zip.subarray(start, start + packedSize);
-  const file = { path, size, crc: zip.readUInt32LE(at + 16), method: zip.readUInt16LE(at + 10), packed };
-  return { file, end: extraEnd + zip.readUInt16LE(at + 32) };
 }
 
 /**
  * Some programs write UTF-8 names without marking them. Others use the code page of their system, which the archive does
  * not name, and may add the name in UTF-8 as an extra field. PowerShell 5 separates folders by backslashes.
  */
-function pathOf(name: Buffer, extra: Buffer): string {
-  const unicode = isUtf8(name) ? name : extraField(extra, 0x7075).subarray(5);
-  if (unicode.length === 0 || !isUtf8(unicode))
+function pathOf({ fileNameRaw: name, extraFields }: Entry): string {
+  const unicode = isUtf8(name) ? name : extraFields.find(({ id }) => id === 0x7075)?.data.subarray(5);
+  if (!unicode?.length || !isUtf8(unicode))
     throw unreadable(`the name ${name.toString()} is not UTF-8. Pack the files with UTF-8 names`);
   const path = unicode.toString();
   return (path.includes("/") ? path : path.replaceAll("\\", "/")).replace(/^\.?\//, "");
-}
-
-/** Empty if there is none with this id. */
-function extraField(extra: Buffer, id: number): Buffer {
-  for (let at = 0; at + 4 <= extra.length; at += 4 + extra.readUInt16LE(at + 2))
-    if (extra.readUInt16LE(at) === id) return extra.subarray(at + 4, at + 4 + extra.readUInt16LE(at + 2));
-  return Buffer.alloc(0);
-}
-
-function hasAt(zip: Buffer, at: number, signature: string): boolean {
-  return zip.toString("latin1", at, at + signature.length) === signature;
-}
-
-function longAt(bytes: Buffer, at: number): number {
-  return Number(bytes.readBigUInt64LE(at));
 }
 
 /** Stops as soon as the file is larger than the directory says. Throws `invalid_argument` or `too_large`. */
@@ -161,10 +117,6 @@ export function* unzip({ path, size, crc, method, packed }: ZippedFile, bytesMax
   const content = Buffer.concat(chunks);
   if (crc32(content) !== crc) throw unreadable(`${path} is damaged: its CRC is wrong`);
   return content;
-}
-
-function damagedDirectory(): RollcallError {
-  return unreadable("its directory is damaged");
 }
 
 function unreadable(why: string): RollcallError {

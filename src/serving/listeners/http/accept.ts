@@ -1,7 +1,7 @@
 /** Content negotiation: the headers `Accept` and `Accept-Encoding` (RFC 9110, 12.5). */
 
 import Negotiator from "negotiator";
-import { memoize } from "../../../base/lib/memoize.ts";
+import { memoize } from "../../../base/text/memoize.ts";
 
 /** The media type that the client prefers; null if it does not say, or takes none of them. */
 export function preferred<Choice extends string>(

@@ -6,7 +6,7 @@
 import type { IncomingMessage } from "node:http";
 import type { z } from "zod";
 import { RollcallError } from "../../../base/lib/errors.ts";
-import { memoize } from "../../../base/lib/memoize.ts";
+import { memoize } from "../../../base/text/memoize.ts";
 import { readBody } from "../../../base/net/read-body.ts";
 import { clientGone } from "../../request.ts";
 import type { Exchange } from "./exchange.ts";

@@ -10,7 +10,7 @@ import type { IncomingMessage } from "node:http";
 import { z } from "zod";
 import type { Frozen } from "../../../api/types.ts";
 import type { ErrorCode, FieldError, RollcallError } from "../../../base/lib/errors.ts";
-import { memoize } from "../../../base/lib/memoize.ts";
+import { memoize } from "../../../base/text/memoize.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 import type { Caller, SuccessOf, WriteLimits } from "../../contract.ts";
 import type { Command } from "../../../state/machine/commands.ts";

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import { Router, type Request, type Response } from "express";
 import { nodeHeader } from "../../../base/lib/agent-protocol.ts";
-import { memoize } from "../../../base/lib/memoize.ts";
+import { memoize } from "../../../base/text/memoize.ts";
 import { restAfter, withSingleSlashes } from "../../../base/lib/slashes.ts";
 import type { PathNames, Route } from "./endpoint.ts";
 import { invalidArgument } from "../../input/invalid.ts";

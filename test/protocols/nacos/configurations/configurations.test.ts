@@ -9,8 +9,7 @@ import { listConfigurations } from "../../../../src/protocols/nacos/configuratio
 import { configurationEndpoints } from "../../../../src/protocols/nacos/configurations/endpoints.ts";
 import { filesInZip, unzip, zipTexts } from "../../../../src/protocols/nacos/configurations/zip.ts";
 import { RollcallError } from "../../../../src/base/lib/errors.ts";
-import { finish, type Steps } from "../../../../src/base/lib/steps.ts";
-import { inTurns } from "../../../../src/serving/overload/long-work.ts";
+import { finish } from "../../../../src/base/lib/steps.ts";
 import { policies } from "../../../../src/serving/policy.ts";
 import { until } from "../../native/harness.ts";
 import type { LocalMember } from "../../../support/clusters/local-member.ts";
@@ -502,10 +501,8 @@ test("a changed byte, encryption, and a name in a code page are each named, and 
   expect(member.registry.keyBytes).toBe(0);
 });
 
-function* contentsOf(zip: Uint8Array): Steps<string[]> {
-  const contents = [];
-  for (const file of (yield* filesInZip(zip)).values()) contents.push(String(yield* unzip(file, 1_000)));
-  return contents;
+async function contentsOf(zip: Uint8Array): Promise<string[]> {
+  return [...(await filesInZip(zip)).values()].map((file) => String(finish(unzip(file, 1_000))));
 }
 
 test.each([
@@ -517,15 +514,15 @@ test.each([
     "zip -X - -",
     "UEsDBC0ACAAIAGdtml0AAAAA//////////8BABQALQEAEAAAAAAAAAAAAAAAAAAAAAAAy8nMzSyxUjAyAABQSwcIztJANgsAAAAAAAAACQAAAAAAAABQSwECHgMtAAgACABnbZpdztJANgsAAAAJAAAAAQAAAAAAAAABAAAAgBEAAAAALVBLBQYAAAAAAQABAC8AAABWAAAAAAA=",
   ],
-])("ZIP64, and sizes that follow their file, are read as `%s` writes them", (_, zip) => {
-  expect(finish(contentsOf(Buffer.from(zip, "base64")))).toEqual(["limit: 20"]);
+])("ZIP64, and sizes that follow their file, are read as `%s` writes them", async (_, zip) => {
+  expect(await contentsOf(Buffer.from(zip, "base64"))).toEqual(["limit: 20"]);
 });
 
 test("a damaged ZIP is refused, or gives only contents that were packed", async () => {
   const texts = ["limit: 20\n".repeat(20), "b"];
   const valid = zipSync({ "G/a": strToU8(texts[0]!), "G/b": strToU8(texts[1]!) }, { mtime: "2026-01-01" });
   await checkProperty("nacos-configurations", 300, damaged(fc.constant(valid)), async (zip) => {
-    const outcome = await inTurns(contentsOf(zip), null).catch((error: unknown) => error);
+    const outcome = await contentsOf(zip).catch((error: unknown) => error);
     const read = outcome instanceof RollcallError ? [] : (outcome as string[]);
     expect(read.filter((text) => !texts.includes(text))).toEqual([]);
   });

@@ -1,5 +1,7 @@
 /** Keeps the results of a function for the texts that it was called with lately. */
 
+import { LRUCache } from "lru-cache";
+
 /** Longer texts seldom come again. */
 const charsMax = 256;
 const resultsMax = 1_000;
@@ -11,15 +13,12 @@ const resultsMax = 1_000;
 export function memoize<More extends readonly unknown[], Result>(
   compute: (text: string, ...more: More) => Result,
 ): (text: string, ...more: More) => Result {
-  const known = new Map<string, Result>();
-  return (text, ...more) => {
-    const before = known.get(text);
-    if (before !== undefined) return before;
-    const result = compute(text, ...more);
-    if (result === undefined || text.length > charsMax) return result;
-    // Clearing everything is cheaper than keeping track of the order of use.
-    if (known.size >= resultsMax) known.clear();
-    known.set(text, result);
-    return result;
-  };
+  const known = new LRUCache<string, Result & {}, { readonly more: More }>({
+    // With `max`, each of the many caches would allocate all its places at once.
+    maxSize: resultsMax,
+    sizeCalculation: () => 1,
+    memoMethod: (text, _stale, { context }) => compute(text, ...context.more)!,
+  });
+  return (text, ...more) =>
+    text.length > charsMax ? compute(text, ...more) : known.memo(text, { context: { more } });
 }

@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
-import { nearestName } from "../../../src/base/lib/nearest-name.ts";
+import { nearestName } from "../../../src/base/text/nearest-name.ts";
 
 const fields = ["host", "port", "scheme", "version", "metadata", "ttlMs"];
 
 test.each([
   ["metdata", "metadata"],
   ["shceme", "scheme"],
+  ["prot", "port"],
   ["ttlms", "ttlMs"],
   ["ports", "port"],
   ["ttl", "ttlMs"],
