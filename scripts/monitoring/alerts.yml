@@ -96,7 +96,7 @@ groups:
           action: "If they are dead: rollcall holds release SERVICE -n {{ $labels.namespace }}. If they still run: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/expiry_held"
       - alert: RollcallProvidersHeld
-        # The same without a namespace to route by: the token does not cover all services, or members of 1.1.0 remain.
+        # The same without a namespace to route by: the token does not cover all services.
         expr: >
           max by (job) (rollcall_expiry_held_seconds{job="rollcall", cause=~"silence|connections|probes"}) > 0
           unless on (job) rollcall_namespace_held_seconds{job="rollcall"}
