@@ -1,5 +1,5 @@
 // The projects: unit, simulation (fixed seeds), planted (bugs that the matrix of guarantees must catch), and with real
-// processes cluster, console (in a browser) and compatibility (clients of other registries).
+// processes cluster, console (in a browser) and compatibility (clients of other registries). record-data writes fixtures.
 // `npm run unit -- raft` runs the files whose path contains "raft".
 
 import { globSync, readFileSync } from "node:fs";
@@ -116,6 +116,10 @@ export default defineConfig({
           ...twoAtATime,
           testTimeout: 300_000,
         },
+      },
+      {
+        extends: true,
+        test: { name: "record-data", include: ["test/release/data/record.ts"], testTimeout: 300_000 },
       },
       {
         extends: true,

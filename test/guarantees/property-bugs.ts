@@ -1,4 +1,7 @@
-/** Bugs that the properties of decisions and locks must find. `test/vitest.config.ts` plants the one that PLANTED_MUTANT names. */
+/**
+ * Bugs that the properties of decisions and locks, and the data of old releases, must find.
+ * `test/vitest.config.ts` plants the one that PLANTED_MUTANT names.
+ */
 
 import type { Mutant } from "../simulation/mutants/mutant.ts";
 
@@ -45,5 +48,16 @@ export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>
     find: `leadership.windDown();`,
     replace: `void leadership.close();`,
     unitTest: { file: "provider/leaders", error: /two leaders/ },
+  },
+  {
+    name: "an old expire is applied by today's rule",
+    file: "state/machine/renew-and-expire.ts",
+    find: `const dues = isInForce("leaderDecides", state.counters)`,
+    replace: `const dues = true`,
+    unitTest: {
+      file: "release/data/stored-data",
+      only: "give the state hash",
+      error: /the state hash of n1/,
+    },
   },
 ];

@@ -68,7 +68,9 @@ test.for(names)("the data of release %s is recorded", async (name) => {
   await cluster.sameState();
   const inBackup = await pictureAt(addresses, session);
   const backup = join(cluster.folder, "backup");
-  await promisify(execFile)(nodeOf(program), [program, "--server", n1.clientUrl, "backup", backup]);
+  // At n3, because a backup also writes the member's snapshot.
+  const token = cluster.token === null ? [] : ["--token", cluster.token];
+  await promisify(execFile)(nodeOf(program), [program, "--server", n3.clientUrl, ...token, "backup", backup]);
   const shown =
     administration && (await administrationAt(n3.clientUrl, cluster.token!, administration.paths));
 
@@ -170,20 +172,24 @@ async function writeTail({ http, consul, etcd }: Addresses, hasHolds: boolean): 
     await ask("PUT", `${http}/v1/services/tail/instances/${id}`, instance);
   await ask("PATCH", `${http}/v1/services/tail/instances/kept`, { version: "2" });
   await ask("DELETE", `${http}/v1/services/tail/instances/removed`);
-  await ask("PUT", `${consul}/v1/kv/settings/colour`, "green");
-  await new EtcdClient(etcd).ask("put", { key: bytes("config/a"), value: bytes("2") });
+  await ask("PUT", `${consul}/v1/kv/tail`, "green");
+  const client = new EtcdClient(etcd);
+  for (const value of ["1", "2", "2"]) await client.ask("put", { key: bytes("tail"), value: bytes(value) });
   await ask("PUT", `${http}/v1/services/expired/instances/a`, { ...instance, ttlMs: 1_000 });
   await expect.poll(() => list("expired")).toMatchObject({ instances: [] });
   if (!hasHolds) return;
-  const operations = Array.from({ length: 30 }, (_, i) => ({
-    op: "register",
-    service: "silent",
-    id: `s${i}`,
-    host: `10.1.0.${i}`,
-    port: 1,
-    ttlMs: 1_000,
-  }));
-  await ask("POST", `${http}/v1/batch`, { operations });
+  // Their last renewal is one entry, so that they fall silent together.
+  for (const ttlMs of [3_600_000, 1_000]) {
+    const operations = Array.from({ length: 30 }, (_, i) => ({
+      op: "register",
+      service: i % 2 === 0 ? "silent" : "silent-too",
+      id: `s${i}`,
+      host: `10.1.0.${i}`,
+      port: 1,
+      ttlMs,
+    }));
+    await ask("POST", `${http}/v1/batch`, { operations });
+  }
   await expect.poll(() => ask("GET", `${http}/v1/holds`)).toMatchObject({ holds: [{ cause: "silence" }] });
 }
 

@@ -82,7 +82,9 @@ async function mustAdminister({ http }: Addresses, { shown, secret }: Administra
   // A restore adds entries.
   const { "/v1/audit": audit, ...others } = shown;
   const entries = (audit as { readonly entries: readonly object[] }).entries;
-  expect(found).toMatchObject(others);
+  // The secret from before the rotation has expired since.
+  const text = JSON.stringify(others).replaceAll(/(?<="previousExpiresAt":)"[^"]+"/g, "null");
+  expect(found).toMatchObject(JSON.parse(text) as object);
   expect(found["/v1/audit"]).toMatchObject({
     entries: expect.arrayContaining(entries.map((entry) => expect.objectContaining(entry) as unknown)),
   });
@@ -167,7 +169,7 @@ describe.each(releaseNames)("release %s", (name) => {
     const [file, peerUrl] = [join(root, "backup"), `http://127.0.0.1:${peerPorts.n1}`];
     writeFileSync(file, backup);
     const place = ["--data", join(root, "n1"), "--id", "n1", "--peer-url", peerUrl, "--client-url", peerUrl];
-    const restored = await rollcall("restore", file, ...place, "--keep-tokens");
+    const restored = await rollcall("restore", file, ...place, "--keep-tokens", "all");
     expect(restored.status, restored.noted).toBe(0);
     const members = `n1=${peerUrl}`;
     const { member, addresses } = await start("n1", { members, hasNacos });
