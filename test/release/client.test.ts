@@ -109,6 +109,7 @@ const check: Required<CheckDeclaration> = {
   successesBeforePassing: 1,
   failuresBeforeWarning: 1,
   failuresBeforeCritical: 1,
+  deregisterAfterMs: 60_000,
 };
 const shutDown: Required<ShutDownOptions> = { drainMs: 0, shutdownMs: 1_000, stop: () => {}, signal };
 const declaration: Required<Declaration> = {

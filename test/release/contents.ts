@@ -69,7 +69,7 @@ export async function ask(
 export async function startChecked(port = 0): Promise<Server> {
   const server = createServer((_, response) => response.end()).listen(port, "127.0.0.1");
   await once(server, "listening");
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   return server;
 }
 
