@@ -229,7 +229,8 @@ export class View implements MachineView {
   }
 
   deadline(key: InstanceKey): number | null {
-    return this.#found(this.#forService(key.namespace, key.service).deadline(key));
+    // An instance without a lease has no deadline, but is not absent.
+    return this.instance(key) && this.#all.deadline(key);
   }
 
   isUnheardSinceRestore(key: InstanceKey, check?: string): boolean {
