@@ -14,6 +14,7 @@ import {
   seededIndex,
   type BootstrapPeer,
   type Standing,
+  type TooOldPeer,
 } from "../cluster/replica/bootstrap/bootstrap-port.ts";
 import {
   foreignCluster,
@@ -57,6 +58,8 @@ export class Succession {
   #isSaving = false;
   #hasRivals = false;
   #hasLatePeers = false;
+  /** Why the last round could not talk to a member of an older release; null if it met none. */
+  #tooOld: string | null = null;
   #askedMs = -Infinity;
   #peers: readonly Peer[] = [];
 
@@ -97,7 +100,10 @@ export class Succession {
     return `${this.#whyReplaced}. Its data is kept. To add it to that cluster, start it with an empty data folder. To use its data instead, stop that cluster, delete ${this.#marks.replacedPath}, and restart this member`;
   }
 
-  /** Before the member takes part. Throws a StartError if its folder and its list belong to different clusters. */
+  /**
+   * Before the member takes part. Throws a StartError if its folder and its list belong to different clusters,
+   * or if the cluster has a member that is too old for this release.
+   */
   async start(isNew: boolean): Promise<void> {
     if (this.#whyReplaced !== null) return;
     if (isNew) return this.#begin();
@@ -106,6 +112,7 @@ export class Succession {
     if (this.#whyReplaced === null && this.#mayHaveMissedSuccessor())
       await this.#round(responseMs.whileRunning);
     if (this.#whyReplaced !== null) return;
+    if (this.#tooOld !== null) throw new StartError(`The member ${this.#tooOld}.`);
     this.#mustBeListedCluster();
     if (this.#isUnused) await this.#begin();
   }
@@ -202,11 +209,20 @@ export class Succession {
     const asked = peers.map((peer) => Promise.race([this.#network.bootstrap.identity(peer), late]));
     const outcomes = await Promise.all(asked);
     this.#hasLatePeers = outcomes.includes(null);
+    this.#tooOld =
+      outcomes.filter((one) => one?.kind === "refused").find(({ tooOld }) => this.#mayStillWork(tooOld))
+        ?.reason ?? null;
     return outcomes.flatMap((outcome) => {
       if (outcome?.kind !== "response") return [];
       const { memberId, clusterId, standing = null } = outcome.response;
       return clusterId === null ? [] : [{ memberId, clusterId, standing }];
     });
+  }
+
+  /** An old member that cannot read this member's state is out of the cluster already, and must not prevent a restart. */
+  #mayStillWork(peer: TooOldPeer | undefined): boolean {
+    const { clusterId, registry } = this.#member;
+    return peer?.clusterId === clusterId && peer.commandVersion >= registry.commandVersion;
   }
 
   async #giveWay(own: KnownPeer, { memberId, clusterId }: KnownPeer): Promise<void> {

@@ -9,7 +9,6 @@ import type { MachineView } from "../state/machine/view.ts";
 import type { Register } from "../state/registry/commands.ts";
 import type { Consumed } from "./clients/clients.ts";
 import { clusterOperations } from "./cluster-operations.ts";
-import { inVersionInForce, registrationInForce } from "./legacy/any-version.ts";
 import { clientGone, isClientGone, signalOf, type IncomingRequest } from "./request.ts";
 import { needsOf, type Need } from "./access/command-rights.ts";
 import {
@@ -258,7 +257,7 @@ export class AdmittedCaller implements Caller {
     const isAbandoned = (): boolean => isClientGone(this.request);
     const options = { timeoutMs, idempotencyKey, by: this.name, origin: originOf(this), isAbandoned };
     const { member } = this.#host.running();
-    const result = await member.submit(inVersionInForce(member.registry, limited), options);
+    const result = await member.submit(limited, options);
     const hasParts = result.ok && (result.kind === "batch" || result.kind === "nodeWrites");
     for (const one of hasParts ? result.results : [result])
       if (!one.ok && (one.code === "forbidden" || one.code === "storage_full"))
@@ -285,7 +284,7 @@ export class AdmittedCaller implements Caller {
       ifRevision: null,
       ...instance,
     };
-    return this.write(registrationInForce(this.#host.running().member.registry, command), limits);
+    return this.write(command, limits);
   }
 
   async renew(renewal: Renewal, timeoutMs?: number): Promise<Renewed> {

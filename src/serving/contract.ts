@@ -139,7 +139,7 @@ export interface Caller extends Identity {
 
   // ------------------------------------------------------------------ register
 
-  /** Registers an instance. During an upgrade its checks are written in the form that all members know. */
+  /** Registers an instance. */
   register(instance: NewInstance, limits?: WriteLimits): Promise<SuccessOf<"register">>;
   /** Resolves once the lease of the instance is renewed. Throws a RollcallError if it failed. */
   renew(renewal: Renewal, timeoutMs?: number): Promise<Renewed>;

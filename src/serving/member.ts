@@ -36,7 +36,6 @@ export type MemberFacts = Pick<
   | "staleMs"
   | "delaysReads"
   | "hasJustRestarted"
-  | "oldestPeerProtocol"
   | "downReason"
   | "clusterNow"
   | "cluster"

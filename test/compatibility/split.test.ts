@@ -268,6 +268,5 @@ test.for([
     expect(
       instances.map(({ weight, metadata }) => `${metadata["rewritten"]} is ${weight}`).toSorted(),
     ).toEqual([...Array.from({ length: 4 }, () => "252 is 2"), "53 is 2"]);
-    expect(JSON.stringify(instances)).not.toContain("rollcall-weight");
   },
 );

@@ -24,10 +24,10 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   writesInLog: {
     name: "a member acknowledges a registration that its own copy already has",
     file: "serving/caller.ts",
-    find: "return this.write(registrationInForce(",
+    find: "return this.write(command, limits);",
     replace: `const known = this.view.instance(instance);
       if (known !== null) return { ok: true, kind: "register", instance: known };
-      return this.write(registrationInForce(`,
+      return this.write(command, limits);`,
     caughtBy: "discovery",
     error: /after the second registration: expected \[\] to/,
   },

@@ -215,19 +215,19 @@ test("only the tokens that may write a link's records get its secret, and the se
   expect(home.member.registry.instance(secretOf("old"))).toBeNull();
 });
 
-test("a link that a team has created with a grant on a prefix keeps working, and no other link opens to the team", async () => {
+test("a team's link needs a grant on its own records, and no other link opens to the team", async () => {
   const grants = { read: ["services"], write: ["services:shop-", "keys:shop/"] };
-  // The wider grant stands for what the prefix covered when the link was created.
-  const former = { ...aToken("former", { write: ["rollcall.links/services"] }), name: "shop" };
-  const tokens = [former, aToken("shop", grants), aToken("twin", grants), aToken("admin")];
+  const ownRecords = "rollcall.links/services:shop-consul";
+  const withLink = { read: [...grants.read, ownRecords], write: [...grants.write, ownRecords] };
+  const tokens = [aToken("shop", withLink), aToken("twin", grants), aToken("admin")];
   const [home, old] = await Promise.all([serveConsul({ tokens }), serveConsul()]);
   const contextOf = (token: string, name = "shop-consul") => linkContext(home.url, name, { token });
   const [url, gateway] = [`consul://127.0.0.1:${old.port}`, `consul://127.0.0.1:${home.port}`];
   const settings = { ...defaultSettings, url, gateway, keys: ["shop/"] };
   const record = { settings, mark: "shop-consul@c-test", keysDirection: "in", hasExported: false } as const;
   const { signal } = new AbortController();
-  await createRecord(contextOf("former").registry, "shop-consul", record, signal);
-  await createRecord(contextOf("admin").registry, "shop-consul2", record, signal);
+  await createRecord(contextOf("shop").registry, "shop-consul", record, signal);
+  await createRecord(contextOf("admin").registry, "shop-etcd", record, signal);
   await old.ask("PUT", "/kv/shop/color", "blue");
 
   const context = contextOf("shop");
@@ -236,32 +236,11 @@ test("a link that a team has created with a grant on a prefix keeps working, and
   expect((await home.ask("GET", "/kv/shop/color?raw", undefined, { "X-Consul-Token": "shop" })).text).toBe(
     "blue",
   );
-  for (const { registry, name } of [contextOf("twin"), contextOf("shop", "shop-consul2")])
+  for (const { registry, name } of [contextOf("twin"), contextOf("shop", "shop-etcd")])
     await expect(readRecord(registry, name, signal)).rejects.toMatchObject({ status: 403 });
 
   await link.stop();
   await removeLink(context, record, { isHereOnly: false, signal });
-  await expect(createRecord(context.registry, "shop-consul", record, signal)).rejects.toMatchObject({
-    status: 403,
-  });
-});
-
-test("a link that was refused its secret during an upgrade keys its digests afterwards, without a restart", async () => {
-  const { url, member } = await serve();
-  member.commandVersion = versionBefore("linkSecrets");
-  const ledger = new Ledger(linkContext(url, "old").registry, "old", "in");
-  const { signal } = new AbortController();
-  const digest = plainDigest("winter");
-  const storedAt = async (now: number): Promise<readonly string[]> => {
-    await ledger.store({ shared: [digest], expected: [] }, { now, signal });
-    return member.registry.instances("rollcall.links", "old:ledger").flatMap((page) => page.declared.tags);
-  };
-  await ledger.load(signal);
-  expect(await storedAt(0)).toEqual([digest]);
-  member.commandVersion += 1;
-  member.commit({ kind: "expire" });
-  expect(await storedAt(30_000)).toEqual([expect.not.stringContaining(digest)]);
-  expect(ledger.has(password("winter"))).toBe(true);
 });
 
 /** Two registries with a queue at `from`. `copy` starts a link, and waits until `to` has the items. */

@@ -6,13 +6,10 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { leftoversInWords, sharesOf } from "../../src/api/diagnosis/split.ts";
 import { finish } from "../../src/base/lib/steps.ts";
 import { scaleFor } from "../../src/base/lib/split-scale.ts";
-import { splitOf } from "../../src/protocols/common/split-weights.ts";
-import { fromConsul } from "../../src/protocols/consul/translation/copies.ts";
+import type { fromConsul } from "../../src/protocols/consul/translation/copies.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
 import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import type { Host } from "../../src/protocols/nacos/naming/instances.ts";
-import { commandVersion, versionBefore } from "../../src/state/common/versions.ts";
-import type { MachineView } from "../../src/state/machine/view.ts";
 import { linkContext, startLink } from "../links/in-process.ts";
 import { serve } from "./native/harness.ts";
 import { listen, serveHttp } from "./nacos/serve-nacos.ts";
@@ -32,16 +29,9 @@ interface Entry {
 }
 
 /** `web` has v1 at the ports 1 to 3, and v2 at port 4. */
-async function serveWeb({ isUpgraded = true } = {}) {
+async function serveWeb() {
   const served = await serveHttp();
-  const { url, server, core, member, ask } = served;
-  // Brings the newest rules into force, as a leader does.
-  const upgrade = (): void => {
-    member.commandVersion = commandVersion;
-    member.commit({ kind: "expire" });
-  };
-  if (isUpgraded) upgrade();
-  else member.commandVersion = versionBefore("splitsInWeights");
+  const { url, server, core, ask } = served;
   const consulUrl = `http://127.0.0.1:${await server.open(listen, consulRoutes("dc1"))}/v1`;
   const dns = await openDnsPort({ core, listen, domains: ["consul"], datacenter: "dc1" });
   onTestFinished(() => dns.close());
@@ -58,7 +48,6 @@ async function serveWeb({ isUpgraded = true } = {}) {
     (await ask("GET", "ns/instance/list?serviceName=web")).json["hosts"] as Host[];
   return {
     ...served,
-    upgrade,
     consulUrl,
     put,
     consul,
@@ -127,55 +116,6 @@ test("the share of an instance that is down goes to the others of its version", 
   await split({ v2: 50 });
   expect(weightsOf(await nacos())).toEqual([127, 127, 127, 254]);
 });
-
-test.each(["POST", "PUT", "PATCH"])(
-  "an instance from a list of 1.2.0 that Nacos' %s writes back keeps its stored weight, unless the program has changed it",
-  async (method) => {
-    const { ask, nacos } = await serveWeb();
-    const address = { serviceName: "web", ip: host, port: "4" };
-    await ask("POST", "ns/instance", { ...address, weight: "0.5", metadata: "version=v2" });
-    const find = async (): Promise<Host> => (await nacos()).find(({ port }) => port === 4)!;
-    const marked = (mark: string) => ({
-      ...address,
-      metadata: JSON.stringify({ version: "v2", "rollcall-weight": mark }),
-    });
-    const writeBack = marked("40=0.5");
-    await ask(method, "ns/instance", { ...writeBack, weight: "40" });
-    expect([(await find()).weight, (await find()).metadata]).toEqual([0.5, { version: "v2" }]);
-    await ask(method, "ns/instance", { ...writeBack, weight: "7" });
-    expect((await find()).weight).toBe(7);
-    await ask(method, "ns/instance", { ...marked("0=7"), weight: "0" });
-    expect((await find()).weight).toBe(0);
-  },
-);
-
-test.each([
-  { Passing: 40, Warning: 13 },
-  { Passing: 0, Warning: 0 },
-])(
-  "a Consul service that 1.2.0 has listed with %o keeps its weights when it is written back or copied",
-  async (Weights) => {
-    const { consulUrl, put, consul, split, addToConsul } = await serveWeb();
-    await addToConsul({ Passing: 6, Warning: 2 });
-    await split({ v2: 50 });
-    const { Node, Service } = (await consul()).at(-1)!;
-    const Meta = { version: "v2", "rollcall-weight": `${Weights.Passing}=6,${Weights.Warning}=2` };
-    const copy = fromConsul(Node, { ...Service, Meta, Weights }, false);
-    expect([copy.weight, copy.metadata["rollcall-weight"]]).toEqual([6, undefined]);
-    await put(`${consulUrl}/agent/service/register`, {
-      ID: "b",
-      Name: "web",
-      Address: host,
-      Port: 4,
-      Meta,
-      Weights,
-    });
-    await split({});
-    expect((await consul()).at(-1)!.Service).toEqual(
-      expect.objectContaining({ Meta: { version: "v2" }, Weights: { Passing: 6, Warning: 2 } }),
-    );
-  },
-);
 
 test.each(["POST", "PUT", "PATCH"])(
   "Nacos' %s of a listed weight keeps the stored weight, and any other weight is stored",
@@ -306,37 +246,6 @@ test.each(["consul", "nacos"])(
     expect(weightsOf(await copies())).toEqual([1, 1, 1, 6]);
   },
 );
-
-test("lists keep the stored weights while an older member could store a scaled one", async () => {
-  const { core, split } = await serveWeb();
-  await split({ v2: 5 });
-  const { view } = core.own;
-  const instances = view.instances("default", "web");
-  const older = { commandVersion: versionBefore("splitsInWeights"), settings: view.settings.bind(view) };
-  expect(splitOf(view, instances)).toEqual([["v2", 5]]);
-  expect(splitOf(older as MachineView, instances)).toEqual([]);
-});
-
-test("after an upgrade, queries show a split at once, and subscribers get it with the next change", async () => {
-  const { core, upgrade, register, connect, nacos, consul, resolver, split } = await serveWeb({
-    isUpgraded: false,
-  });
-  await register("b", { host, port: 4, version: "v2" });
-  await split({ v2: 5 });
-  const client = connect();
-  await client.ask("SubscribeServiceRequest", { serviceName: "web", subscribe: true });
-  expect(passingOf(await consul())).toEqual([1, 1, 1, 1]);
-  const { revision } = core.own.view;
-
-  upgrade();
-  expect(core.own.view.revision).toBe(revision);
-  expect(passingOf(await consul())).toEqual([253, 253, 253, 40]);
-  expect(weightsOf(await nacos())).toEqual([253, 253, 253, 40]);
-  expect(weightsOf(await resolver.resolveSrv("web.service.consul")).at(-1)).toBe(40 * 256);
-  await split({ v2: 6 });
-  await split({ v2: 5 });
-  await expect.poll(async () => JSON.stringify(await client.heard())).toContain('"port":4,"weight":40,');
-});
 
 test("whole weights give a version its share within a hundredth of it, with up to 100 instances of each", () => {
   const counts = [1, 2, 3, 11, 50, 100];

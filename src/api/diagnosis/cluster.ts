@@ -8,7 +8,7 @@ import { connectionRefused } from "../../base/lib/connection-failure.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { onTokenFiles, onTokensOff, tokenRefused } from "./comparison.ts";
-import { heldCheck, onHolds } from "./holds.ts";
+import { onHolds } from "./holds.ts";
 import { onPeerTls } from "./peer-tls.ts";
 import { fasterDisk, moreCpu, onSpeed } from "./speed.ts";
 import { adviceOnDifference } from "./states.ts";
@@ -343,7 +343,8 @@ function onSilence(
 function onChecks(id: string, { checks, platform }: Cluster, { leader }: Cluster): readonly Verdict[] {
   const hasCause = checks.some(({ name, ok }) => !ok && name !== "serving");
   return checks
-    .filter(({ name }) => name !== heldCheck.name && name !== wipedCheckName)
+    // Members of 1.4.0 also report holds as the check `expiry`.
+    .filter(({ name }) => name !== "expiry" && name !== wipedCheckName)
     .filter(({ name }) => name !== "serving" || !hasCause)
     .filter(({ name, detail }) => detail !== "" && (name !== "leader" || leader !== null))
     .map((check) => onCheck(id, check, platform));

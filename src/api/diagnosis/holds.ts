@@ -3,7 +3,7 @@
 import { isOfNamespace, type HoldCause } from "../../base/lib/hold-causes.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import type { Cluster, Json, ReadinessCheck, ServiceJson } from "../types.ts";
+import type { Cluster, Json, ServiceJson } from "../types.ts";
 import { causesInWords } from "./held.ts";
 import { flagFor, isCalled, problemsOfService, titleOf } from "./service.ts";
 import { verdict, type Verdict } from "./verdict.ts";
@@ -122,14 +122,6 @@ export function onHolds(cluster: Cluster): readonly Verdict[] {
     }),
   );
 }
-
-/** The command line of 1.0.0 knows no holds, and would say that all is well. It shows this check, and knows its code. */
-export const heldCheck: ReadinessCheck = {
-  name: "expiry",
-  ok: true,
-  code: "service_protected",
-  detail: "expiry is held, because Rollcall could not hear some providers",
-};
 
 /** Whether a service is protected only because of a hold, and not by its own mass-expiry protection. */
 export function isOnlyHeld({ held }: Pick<ServiceJson, "held">): boolean {

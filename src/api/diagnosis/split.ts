@@ -98,11 +98,11 @@ export function leftoversInWords(
 
 type Following = NonNullable<ClusterClient["followsSplit"]>;
 
-/** `hasWeights`: whether lists show splits as weights. Members cannot see how another client balances. */
-export function followingOf(protocol: string, hasWeights: boolean, isNodeClient = false): Following {
+/** Members cannot see how another client balances. */
+export function followingOf(protocol: string, isNodeClient = false): Following {
   if (protocol === "xds") return "always";
   if (protocol === "native") return isNodeClient ? "always" : "ifNodeClient";
-  return hasWeights && ["nacos", "consul", "dns"].includes(protocol) ? "ifWeighted" : "never";
+  return ["nacos", "consul", "dns"].includes(protocol) ? "ifWeighted" : "never";
 }
 
 const doubts = [
@@ -115,9 +115,9 @@ const consumersShown = 10;
 
 /** The consumers that may not follow a split. Prometheus calls no instance on behalf of users. */
 export function doubtfulAmong({ clients }: ClientList): readonly ClusterClient[] {
-  return clients
-    .map((one) => ({ ...one, followsSplit: one.followsSplit ?? followingOf(one.protocol, false) }))
-    .filter(({ protocol, followsSplit }) => followsSplit !== "always" && protocol !== "prometheus");
+  return clients.filter(
+    ({ protocol, followsSplit }) => followsSplit !== "always" && protocol !== "prometheus",
+  );
 }
 
 /** Why a split may miss its target, in sentences. Empty if all recorded consumers follow it. Null: they are not known. */

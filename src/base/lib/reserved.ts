@@ -17,6 +17,9 @@ export const permanentMark = ["rollcall.permanent", "true"] as const;
 /** The metadata key of every instance that was registered through Consul's API for services and nodes. */
 export const consulMark = "rollcall.consul";
 
+/** The metadata key with what only Consul knows about such an instance, as JSON. */
+export const consulServiceMark = "rollcall.consul.service";
+
 /** The metadata key that names the protocol of an instance: see `state/registry/labels.ts`. */
 export const protocolMark = "rollcall.protocol";
 
@@ -26,6 +29,10 @@ export function isElection({ id, service }: { readonly id: string; readonly serv
 }
 
 type Pairs = readonly (readonly [key: string, value: string])[];
+
+export function markOf({ metadata }: { readonly metadata: Pairs }, mark: string): string | undefined {
+  return metadata.find(([key]) => key === mark)?.[1];
+}
 
 /** The metadata that a program gave its instance. */
 export function givenMetadata({ metadata }: { readonly metadata: Pairs }): Pairs {

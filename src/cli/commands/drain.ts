@@ -54,13 +54,13 @@ export function define(command: Command): void {
     .addHelpText("after", help)
     .action(async (first: string | undefined, second: string | undefined, options: Options) => {
       const context = contextOf(command);
-      if (options.until === undefined)
-        note(
-          `A restart does not end a drain: run \`${rollcall} undrain\` afterwards. For a deployment, add --until restart.`,
-        );
       const drains = new Map<InstanceName, Drained>();
       const make = async (name: InstanceName): Promise<Drained> => {
         const drained = await drain(context, name, options);
+        if (drains.size === 0 && options.until === undefined)
+          note(
+            `A restart does not end a drain: run \`${rollcall} undrain\` afterwards. For a deployment, add --until restart.`,
+          );
         drains.set(name, drained);
         return drained;
       };

@@ -127,11 +127,8 @@ export type PeerRequest =
   | { readonly kind: "listeners"; readonly query: ListenersQuery }
   /** For an operator who cannot reach the receiver. `probes`: it first tries its disk and its connections. */
   | { readonly kind: "findings"; readonly probes: boolean }
-  /** The response has the receiver's own report. The asker's is read by members of the first release only. */
+  /** The response has the receiver's own report. The asker's is not read, but members of 1.4.0 refuse a request without it. */
   | { readonly kind: "report"; readonly report: MemberReport };
-
-/** The first version of the peer protocol that has the request `findings`. */
-export const findingsProtocol = 5;
 
 /** What a member knows only about itself, and `doctor` and `can-stop` ask for. */
 export interface Findings {
@@ -177,7 +174,7 @@ export interface ServingReport {
   readonly uptimeMs: number;
   /** Open watches, long polls and connections of clients. */
   readonly subscriptions: number;
-  /** Whether clients that must connect are not heard: they queue up, or the ports are closed. Older members do not say. */
+  /** Whether clients that must connect are not heard: they queue up, or the ports are closed. */
   readonly hasBacklog?: boolean;
 }
 
@@ -224,7 +221,6 @@ export type PeerResponse =
   | {
       readonly kind: "clusterStatus";
       readonly members: readonly PeerView[];
-      /** Absent from a leader of a release before 1.3. */
       readonly weaknesses?: readonly Weakness[];
     }
   | { readonly kind: "watches"; readonly reached: boolean }
@@ -239,7 +235,7 @@ export type ClientsQuery = { readonly namespace: string; readonly service: strin
 
 export interface ClientsReport {
   readonly clients: readonly SeenClient[];
-  /** Null until all members know the rule `clientSecurity`. Then no client has `isEncrypted` either. */
+  /** Null from a member that does not serve yet. Then no client has `isEncrypted` either. */
   readonly security: {
     /** The list has every client of this last time span, milliseconds. */
     readonly completeMs: number;
@@ -250,7 +246,7 @@ export interface ClientsReport {
   } | null;
   /** Only for a service, and only with `security`. */
   readonly pollers?: readonly SeenPoller[];
-  /** Only for all clients. Other members get it once all know the rule `credentialReports`. */
+  /** Only for all clients. */
   readonly credentials?: CredentialReport;
 }
 
@@ -384,8 +380,6 @@ export interface PeerConnection {
   readonly version: string | null;
   /** The newest version of the commands that it knows; null before the first connection. */
   readonly commandVersion: number | null;
-  /** The newest version of the peer protocol that it speaks; null before the first connection. */
-  readonly protocol: number | null;
 }
 
 /** Which commands a member has to know, and which it knows. Members exchange this when they connect. */

@@ -107,8 +107,6 @@ export interface RegistryMember {
   delaysReads(): boolean;
   /** Whether clients from before this member's restart may still be reconnecting. */
   hasJustRestarted(): boolean;
-  /** The oldest peer protocol that another member spoke at its last connection. Infinity if none has connected. */
-  oldestPeerProtocol(): number;
   /** Why this member cannot serve clients; null while it can. */
   downReason(): DownReason | null;
   /** This member's estimate of cluster time, milliseconds. */
@@ -149,7 +147,7 @@ export interface RegistryMember {
 
   /** `report` says what this member tells the others about its serving. */
   setServingReport(report: () => ServingReport): void;
-  /** The latest of every member. Null for one that is not heard, and for all during an upgrade to this feature. */
+  /** The latest of every member. Null for one that is not heard. */
   servingReports(): ReadonlyMap<NodeId, ServingReport | null>;
   /** Whether another member could take this one's clients: it is connected, and not known to be stopping. */
   hasServingPeer(): boolean;

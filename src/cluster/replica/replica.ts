@@ -21,7 +21,6 @@ import type { Command, CommandResult } from "../../state/machine/commands.ts";
 import { hasPriority } from "../../state/machine/command-facts.ts";
 import type { Machine } from "../../state/machine/machine.ts";
 import { originOf } from "../../state/machine/origin.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import { Admin } from "./members/admin.ts";
 import {
   ClusterClients,
@@ -31,7 +30,7 @@ import {
   type LocalListeners,
 } from "./members/clients.ts";
 import { askForFindings, type FindingsByMember, type LocalFindings } from "./members/findings.ts";
-import { UpgradeWrites } from "./members/upgrade-writes.ts";
+import { CheckMigration } from "./migration/check-migration.ts";
 import { appliedEverywhere, mayGiveRights } from "./members/new-rights.ts";
 import { OwnAddresses } from "./members/own-addresses.ts";
 import { Upgrades } from "./members/upgrades.ts";
@@ -110,7 +109,7 @@ export class Replica implements RegistryMember, PeerHandler {
   readonly #weaknesses: Weaknesses;
   readonly #ownAddresses: OwnAddresses;
   readonly #upgrades: Upgrades;
-  readonly #upgradeWrites: UpgradeWrites;
+  readonly #migration: CheckMigration;
   readonly #watches: ClusterWatchProgress;
   readonly #clients: ClusterClients;
   /** Set when the member begins to serve. */
@@ -151,7 +150,6 @@ export class Replica implements RegistryMember, PeerHandler {
     this.#health = new Health(
       options,
       driver,
-      applier,
       measurements,
       diskSpace,
       this.capacity,
@@ -170,11 +168,11 @@ export class Replica implements RegistryMember, PeerHandler {
     );
     this.renewals = new Renewals(options, applier, this.writes);
     const ownTrouble = new OwnTrouble(driver, applier, this.#health, this.writes);
-    this.#expiry = new Expiry(options, driver, applier, proposals, ownTrouble);
+    this.#migration = new CheckMigration(options, driver, applier, proposals);
+    this.#expiry = new Expiry(options, driver, applier, proposals, ownTrouble, this.#migration);
     this.reads = new Reads(options, driver, applier);
     this.admin = new Admin(options, driver, proposals, this.#health, this.#weaknesses);
     this.#ownAddresses = new OwnAddresses(options, driver, this.admin);
-    this.#upgradeWrites = new UpgradeWrites(driver, applier, this.writes);
     this.#watches = new ClusterWatchProgress(options, driver);
     this.#clients = new ClusterClients(options, driver, boot);
   }
@@ -196,7 +194,6 @@ export class Replica implements RegistryMember, PeerHandler {
     if (this.#measurements.isDiskHanging && !this.isLeader) this.#driver.wake();
     else this.#driver.enqueue({ kind: "tick", leasesExist: this.registry.hasLeases });
     this.#ownAddresses.tick();
-    this.#upgradeWrites.tick();
     this.capacity.measure();
     for (const id of this.#weaknesses.tick()) this.#health.askForWeaknesses(id);
   }
@@ -261,6 +258,7 @@ export class Replica implements RegistryMember, PeerHandler {
       // After the renewals that waited: a renewal that comes first in the log keeps its lease.
       this.#expiry.tick();
       this.#upgrades.tick();
+      this.#migration.tick();
       this.reads.askGathered();
       this.#driver.stepInputs();
       // An effect may cause others: when a page of entries was applied, the next page follows.
@@ -389,10 +387,6 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.#clients.areReturning;
   }
 
-  oldestPeerProtocol(): number {
-    return this.#upgrades.oldestPeerProtocol;
-  }
-
   delaysReads(): boolean {
     return this.reads.isStarting;
   }
@@ -518,8 +512,7 @@ export class Replica implements RegistryMember, PeerHandler {
   }
 
   clients(query: ClientsQuery): Promise<ClientsByMember> {
-    const mayAsk = isInForce("clientReports", this.registry);
-    return new Promise((resolve) => this.#clients.collect(query, mayAsk, resolve));
+    return new Promise((resolve) => this.#clients.collect(query, resolve));
   }
 
   setLocalListeners(local: LocalListeners): void {
@@ -658,15 +651,8 @@ export class Replica implements RegistryMember, PeerHandler {
         return this.admin.handleRequest(request, respond);
       case "report":
         return respond({ kind: "report", report: this.#health.report() });
-      case "clients": {
-        const { credentials, ...report } = this.#clients.local(request.query);
-        const isKnown = isInForce("clientSecurity", this.registry);
-        return respond({
-          kind: "clients",
-          ...(isKnown ? report : { clients: report.clients, security: null }),
-          ...(credentials !== undefined && isInForce("credentialReports", this.registry) && { credentials }),
-        });
-      }
+      case "clients":
+        return respond({ kind: "clients", ...this.#clients.local(request.query) });
       case "listeners":
         return respond({ kind: "listeners", listeners: this.#clients.ownListeners(request.query) });
       case "findings":

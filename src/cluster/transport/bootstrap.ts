@@ -87,8 +87,11 @@ export class HttpBootstrapClient implements BootstrapClient {
             resolve(unreachable(peer, `its response broke off (${failure})`));
           });
         },
-        onFailure: ({ kind, reason }) =>
-          resolve({ kind: kind === "refused" || kind === "distrusted" ? "refused" : "unreachable", reason }),
+        onFailure: ({ kind, reason, tooOld }) => {
+          if (kind !== "refused" && kind !== "distrusted") return resolve({ kind: "unreachable", reason });
+          const older = tooOld && { clusterId: tooOld.clusterId, commandVersion: tooOld.commands.known };
+          resolve({ kind: "refused", reason, ...(older && { tooOld: older }) });
+        },
       });
     });
   }
@@ -132,7 +135,7 @@ export function bootstrapRoutes(options: BootstrapRoutesOptions): readonly PeerR
     const current = handler();
     if (current === null) exchange.refuse(notReady);
     else if (exchange.query.has(withPadding)) exchange.end(Buffer.alloc(paddingBytes));
-    else exchange.end(encodeIdentity(current.identity(), exchange.query.has(withRestore)));
+    else exchange.end(encodeIdentity(current.identity()));
   };
 
   const promise = async (exchange: PeerExchange, body: Buffer): Promise<void> => {

@@ -21,6 +21,7 @@ import {
   type ExpectedMember,
   type Handshake,
   type PeerIdentity,
+  whyTooOld,
 } from "./handshake.ts";
 import type { PlainFallback } from "./plain-fallback.ts";
 
@@ -79,6 +80,8 @@ export interface DialFailure {
   readonly reusedConnection: boolean;
   /** A new connection with TLS was accepted, and failed before any response. */
   readonly isOfTls: boolean;
+  /** Only if the peer's release is too old for this one. */
+  readonly tooOld?: Handshake;
 }
 
 /** One of the two is called, once, and never within `ask`. */
@@ -240,7 +243,7 @@ export class Dialer {
     let cancelled: string | null = null;
     let decided = false;
 
-    const fail = (kind: DialFailure["kind"], reason: string): void => {
+    const fail = (kind: DialFailure["kind"], reason: string, tooOld?: Handshake): void => {
       if (decided) return;
       decided = true;
       clearTimeout(timer);
@@ -252,6 +255,7 @@ export class Dialer {
         url: question.target.url,
         reusedConnection: request.reusedSocket,
         isOfTls: isInTlsSetup && cancelled === null,
+        ...(tooOld && { tooOld }),
       });
     };
     const cancel = (reason: string): void => {
@@ -281,9 +285,18 @@ export class Dialer {
       // Without a listener, a broken body would be an uncaught error.
       response.on("error", () => {});
       if (decided || cancelled !== null) return response.destroy();
+      const responder = this.#provenResponder(response, nonce);
+      if (typeof responder !== "string" && whyTooOld(responder) !== null) {
+        response.destroy();
+        return fail("refused", `${name} ${whyTooOld(responder)}`, responder);
+      }
       const ok = response.statusCode === 200 || response.statusCode === 204;
       if (!ok) return this.#readRefusal(response, name, fail);
-      const checked = this.#checkHead(response, question, nonce);
+      const expected = { ...question.target, sameCluster: question.sameCluster };
+      const checked =
+        typeof responder === "string"
+          ? responder
+          : (checkResponder(responder, this.#self(), expected) ?? responder);
       if (typeof checked === "string") {
         response.destroy();
         return fail("distrusted", `${name} is not the expected member: ${checked}`);
@@ -307,14 +320,13 @@ export class Dialer {
   }
 
   /** The handshake of the responder, or what is wrong with it. */
-  #checkHead(response: IncomingMessage, question: DialRequest, nonce: string): Handshake | string {
+  #provenResponder(response: IncomingMessage, nonce: string): Handshake | string {
     const responder = readHandshake(response.headers);
     if (responder === null) return "the process that answered there is not a member";
     if (!this.#authenticator.acceptsResponse(response.headers, responder, nonce)) {
       return "it did not prove that it knows the peer secret: all members must have the same secret, or none";
     }
-    const expected = { ...question.target, sameCluster: question.sameCluster };
-    return checkResponder(responder, this.#self(), expected) ?? responder;
+    return responder;
   }
 
   /**

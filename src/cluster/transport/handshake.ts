@@ -15,7 +15,16 @@ export interface ProtocolRange {
 }
 
 /** Raise `max` when frames or routes change, and `min` when an older version is no longer understood. */
-export const protocolRange: ProtocolRange = { min: 1, max: 6 };
+export const protocolRange: ProtocolRange = { min: 5, max: 6 };
+
+/** The first release that speaks `protocolRange.min`. */
+const oldestPeerRelease = "1.4.0";
+
+/** Why this release cannot run beside the peer, and what to do; null if it can. It continues "n2 at ...". */
+export function whyTooOld({ protocol, version }: PeerIdentity): string | null {
+  if (protocol.max >= protocolRange.min) return null;
+  return `runs ${version}, and a rolling upgrade starts from ${oldestPeerRelease} only: roll to ${oldestPeerRelease} first, or stop all members and start the new release on their folders`;
+}
 
 export interface PeerIdentity {
   readonly id: NodeId;
@@ -73,8 +82,7 @@ export function readHandshake(headers: IncomingHttpHeaders): Handshake | null {
   const protocol = /^(\d{1,6})-(\d{1,6})$/.exec(readWord(headers, headerNames.protocol) ?? "");
   // At most 15 digits are always a safe integer.
   const membership = /^(\d{1,15})-(\d{1,15})$/.exec(readWord(headers, headerNames.membership) ?? "");
-  // The first release does not send this, and knows the first version.
-  const commands = /^(\d{1,6})-(\d{1,6})$/.exec(readWord(headers, headerNames.commands) ?? "1-1");
+  const commands = /^(\d{1,6})-(\d{1,6})$/.exec(readWord(headers, headerNames.commands) ?? "");
   const clusterId = readWord(headers, headerNames.cluster);
   const id = readWord(headers, headerNames.from);
   const incarnation = readWord(headers, headerNames.fromIncarnation);
@@ -162,6 +170,8 @@ export function acceptsIncarnation(judge: Party, known: string | null, other: Pa
 
 /** Why `self` refuses `asker`; null if it accepts it. */
 export function checkAsker(asker: Handshake, self: PeerIdentity, expected: Expectation): Refusal | null {
+  const tooOld = whyTooOld(asker);
+  if (tooOld !== null) return { status: 412, code: "no_common_protocol", detail: `${asker.id} ${tooOld}` };
   if (commonProtocol(asker.protocol, self.protocol) === null) {
     const detail = `it speaks protocol versions ${range(self.protocol)}, this member ${range(asker.protocol)}: upgrade the older one`;
     return { status: 412, code: "no_common_protocol", detail };

@@ -260,7 +260,6 @@ export class HttpPeerNetwork implements PeerNetwork {
       connected: link?.isConnected ?? false,
       version: link?.version ?? null,
       commandVersion: link?.commandVersion ?? null,
-      protocol: link?.protocol ?? null,
     };
   }
 
@@ -368,7 +367,6 @@ export class HttpPeerNetwork implements PeerNetwork {
     if (this.#running === null) throw new Error("the network does not run");
     const link = new PeerLink(id, {
       self: this.#options.self.id,
-      protocol: this.#options.protocol ?? protocolRange,
       dialer: this.#dialer,
       pools: this.#pools,
       limits: this.#limits,

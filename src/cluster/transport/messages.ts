@@ -36,7 +36,7 @@ export function messageRoutes(
     if (peer === null) return exchange.refuse(notReady);
     // The stream ends with its connection, so it needs no chunks. They would make each message a sixth dearer.
     exchange.response.useChunkedEncodingByDefault = false;
-    peer.attach(channel, exchange.begin(), exchange.asker);
+    peer.attach(channel, exchange.begin(), exchange.asker, exchange.protocol);
   };
 
   const takeMessages = (exchange: PeerExchange): void => {

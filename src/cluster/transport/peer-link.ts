@@ -12,7 +12,7 @@ import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { PeerHandler, PeerOutcome, PeerResponse, PeerRequest } from "../replica/ports.ts";
 import type { Dialer, Pool, DialFailure, DialTarget } from "./dialer.ts";
-import { commonProtocol, type Handshake, type ProtocolRange } from "./handshake.ts";
+import type { Handshake } from "./handshake.ts";
 import { IncomingStream, type StreamOwner } from "./incoming-stream.ts";
 import type { TransportLimits } from "./limits.ts";
 import { channelOf, channels, OutgoingChannel, type Channel, type ChannelOwner } from "./outgoing-channel.ts";
@@ -31,7 +31,6 @@ export const messagesPath = "/peer/messages";
 
 export interface LinkOptions {
   readonly self: NodeId;
-  readonly protocol: ProtocolRange;
   readonly dialer: Dialer;
   readonly pools: { readonly streams: Pool; readonly messages: Pool };
   readonly limits: TransportLimits;
@@ -56,7 +55,6 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   #seenIncarnation: string | null = null;
   #version: string | null = null;
   #commandVersion: number | null = null;
-  #protocol: number | null = null;
   #roundTripMs: number | null = null;
   /** The peer's last link heartbeat, to be echoed, and when it came by this member's clock. */
   #lastHeartbeat: { readonly sentAt: number; readonly receivedAt: number } | null = null;
@@ -73,8 +71,7 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     const outgoing = (channel: Channel): OutgoingChannel => new OutgoingChannel(channel, this, limits);
     this.#incoming = { control: incoming("control"), append: incoming("append") };
     this.#outgoing = { control: outgoing("control"), append: outgoing("append") };
-    const requests = (channel: Channel): StreamRequests => new StreamRequests(channel, limits);
-    this.#requests = { control: requests("control"), append: requests("append") };
+    this.#requests = { control: new StreamRequests(limits), append: new StreamRequests(limits) };
   }
 
   /** By the membership; null while only the address is known. */
@@ -99,11 +96,6 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   /** The newest version of the commands that the peer knows; null before the first connection. */
   get commandVersion(): number | null {
     return this.#commandVersion;
-  }
-
-  /** The newest version of the protocol that the peer speaks; null before the first connection. */
-  get protocol(): number | null {
-    return this.#protocol;
   }
 
   /** The last round trip on the control streams, milliseconds; null before the first. */
@@ -170,14 +162,13 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     return this.#requests[channel].ask(request, timeoutMs, done);
   }
 
-  /** The peer has opened a stream for our messages. */
-  attach(channel: Channel, stream: ServerResponse, asker: Handshake): void {
+  /** The peer has opened a stream for our messages. `protocol`: the version that both speak. */
+  attach(channel: Channel, stream: ServerResponse, asker: Handshake, protocol: number): void {
     this.#seenIncarnation = asker.incarnation;
     this.#options.problems.clear(this.id, "messages");
     this.wake();
     if (channel === "control") this.#noteOrigin(stream.req.socket.remoteAddress);
     this.#outgoing[channel].attach(stream);
-    const protocol = commonProtocol(asker.protocol, this.#options.protocol);
     this.#requests[channel].attach(stream, protocol);
     // A heartbeat at once shows the peer that the stream works.
     this.#outgoing[channel].tick(() => this.#heartbeatFrame());
@@ -258,11 +249,10 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     return target;
   }
 
-  streamOpened(channel: Channel, { version, commands, protocol, incarnation }: Handshake): void {
+  streamOpened(channel: Channel, { version, commands, incarnation }: Handshake): void {
     const { problems, logger } = this.#options;
     this.#version = version;
     this.#commandVersion = commands.known;
-    this.#protocol = protocol.max;
     this.#seenIncarnation = incarnation;
     problems.clear(this.id, `${channel} stream`);
     if (channel !== "control") return;

@@ -3,8 +3,7 @@
  * The sender limits the rate of all transfers together. A frame without a body ends the snapshot; a response
  * that ends without one was cut off.
  *
- * Each chunk is compressed if the receiver asks for it (`chunks=gzip`) and the sender says that it does (the header
- * `rollcall-chunks`). A member of an older release does neither, so a rolling upgrade works.
+ * Each chunk is compressed. A member of 1.4.0 needs `chunks=gzip` in the request for that, and `rollcall-chunks` in the response.
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -129,7 +128,6 @@ export class SnapshotFetch {
 
   /** Calls `take` with the chunk as it was before the sender compressed it. */
   #unpack(response: IncomingMessage, chunk: Buffer, take: (bytes: Uint8Array) => void): void {
-    if (response.headers[chunksHeader] !== "gzip") return take(new Uint8Array(chunk));
     gunzip(chunk, { maxOutputLength: this.#options.limits.frameBytesMax }, (error, bytes) => {
       if (this.#isDone) return;
       if (error === null) return take(new Uint8Array(bytes));
@@ -233,11 +231,9 @@ class SnapshotResponse {
     this.#handler.readSnapshot(this.#id, position, (chunk) => {
       if (chunk === undefined) return this.#breakOff();
       // The head is sent with the first chunk, so that a snapshot that is gone can still be refused.
-      const isCompressed = this.#exchange.query.get("chunks") === "gzip";
-      this.#response ??= this.#exchange.begin(isCompressed ? { [chunksHeader]: "gzip" } : {});
+      this.#response ??= this.#exchange.begin({ [chunksHeader]: "gzip" });
       if (chunk === null) return void this.#response.end(encodeFrame(new Uint8Array()));
       this.#rate.take(chunk.byteLength, () => {
-        if (!isCompressed) return this.#write(chunk, position + 1);
         gzip(chunk, { level: constants.Z_BEST_SPEED }, (error, packed) => {
           if (error === null) this.#write(packed, position + 1);
           else this.#breakOff();

@@ -21,9 +21,6 @@ export const channelsOfRequests: Partial<Record<PeerRequest["kind"], Channel>> =
   report: "control",
 };
 
-/** The first version of the protocol with requests on each channel. An older member gets HTTP requests. */
-const firstProtocols: Record<Channel, number> = { append: 2, control: 3 };
-
 interface Pending extends InBag {
   readonly number: number;
   readonly timer: NodeJS.Timeout;
@@ -31,25 +28,23 @@ interface Pending extends InBag {
 }
 
 export class StreamRequests {
-  readonly #firstProtocol: number;
   readonly #limits: TransportLimits;
   readonly #pending = new Bag<Pending>();
   /** Begins anywhere, so that a late response to an earlier process of this member finds no request here. */
   #lastNumber = randomInt(2 ** 47);
-  /** To the peer; null while there is none, or the peer does not know these frames. */
+  /** To the peer; null while there is none. */
   #stream: ServerResponse | null = null;
   #protocol = 0;
 
-  constructor(channel: Channel, limits: TransportLimits) {
-    this.#firstProtocol = firstProtocols[channel];
+  constructor(limits: TransportLimits) {
     this.#limits = limits;
   }
 
   /** The peer has opened a stream for this channel. `protocol`: the version that both speak. */
-  attach(stream: ServerResponse, protocol: number | null): void {
+  attach(stream: ServerResponse, protocol: number): void {
     this.endAll("it opened another stream");
-    this.#protocol = protocol ?? 0;
-    this.#stream = this.#protocol >= this.#firstProtocol ? stream : null;
+    this.#protocol = protocol;
+    this.#stream = stream;
     stream.on("close", () => {
       if (this.#stream !== stream) return;
       this.#stream = null;

@@ -34,7 +34,6 @@ export class FrozenMember implements RegistryMember {
   readonly writeWaitMs = () => 0;
   readonly delaysReads = () => false;
   readonly hasJustRestarted = () => false;
-  readonly oldestPeerProtocol = () => Infinity;
   readonly downReason = () => null;
 
   readonly submit = refuse;

@@ -8,9 +8,7 @@ import { Machines } from "../../cluster/replica/expiry/census.ts";
 import type { Clock } from "../../cluster/replica/ports.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
 import { mix } from "../../state/common/record-format.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import { isConfirmed } from "../../state/registry/checks.ts";
-import type { NoteTrouble } from "../../state/registry/commands.ts";
 import { hostAndServiceOf } from "../../state/registry/hearing.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { Planned, Schedule } from "./schedule.ts";
@@ -67,8 +65,7 @@ export class Controls {
   }
 
   get #mayHold(): boolean {
-    const { registry } = this.#parts.member;
-    return isInForce("holds", registry) && registry.expiry.mayHold;
+    return this.#parts.member.registry.expiry.mayHold;
   }
 
   stop(): void {
@@ -91,7 +88,6 @@ export class Controls {
   needsSignOfLife({ namespace, service }: Instance): boolean {
     const { member } = this.#parts;
     const { registry } = member;
-    if (!isInForce("leaderDecides", registry)) return false;
     const isCutOff = registry.expiry.troubles.some(
       (one) => one.namespace === namespace && member.clusterNow() < one.lastAt + cutOffLastsMs,
     );
@@ -153,12 +149,10 @@ export class Controls {
     const [since, untilMs] = [Math.floor(member.clusterNow()), clock.monotonicMs() + cutOffLastsMs];
     this.#open = [];
     try {
-      if (isInForce("leaderDecides", member.registry))
-        await member.submit(
-          { ...trouble, span: { since, lastAt: since + cutOffLastsMs, namespace } },
-          writeOptions,
-        );
-      else await this.#noteAsVersion9(trouble, since);
+      await member.submit(
+        { ...trouble, span: { since, lastAt: since + cutOffLastsMs, namespace } },
+        writeOptions,
+      );
       this.#found(namespace, { isCutOff: true, untilMs });
     } catch {
       // The next report asks again.
@@ -166,26 +160,14 @@ export class Controls {
     this.#open = null;
   }
 
-  /** During an upgrade, the last voter to write its note begins the hold. */
-  async #noteAsVersion9(trouble: NoteTrouble, now: number): Promise<void> {
-    const { member } = this.#parts;
-    await member.submit(trouble, writeOptions);
-    const notes = member.registry.expiry.troubles.filter(
-      ({ cause, lastAt }) => cause === "probes" && now - lastAt < 2 * cutOffLastsMs,
-    );
-    if (this.#voters.every((id) => notes.some((note) => note.member === id)))
-      await member.submit({ ...trouble, member: null }, writeOptions);
-  }
-
   /** Instances that are believed to be alive, on as many machines as possible. */
   #sample(namespace: string): readonly Planned[] {
     const { member, schedule, size } = this.#parts;
     const seed = crc32(`${member.id} ${this.#beganAtMs}`);
-    const probers = { voters: this.#voters, commandVersion: member.registry.commandVersion };
     const alive = schedule
       .scattered(seed)
       .filter(({ instance, check }) => instance.namespace === namespace && check.result.status !== "critical")
-      .filter(({ check }) => !isConfirmed(check.result.silentFor, probers))
+      .filter(({ check }) => !isConfirmed(check.result.silentFor, this.#voters))
       .take(16 * size);
     const instances = new Map(alive.map((planned) => [planned.instance, planned]));
     return [...Map.groupBy(instances.values(), ({ instance }) => instance.declared.host)]

@@ -3,14 +3,7 @@
  * number of checks: beyond what a member can do, probes come late, and slow or failing ones come last.
  */
 
-import { isInForce } from "../../state/common/versions.ts";
-import {
-  intervalOf,
-  isConfirmed,
-  isFailing,
-  slowestIntervalMs,
-  type Probers,
-} from "../../state/registry/checks.ts";
+import { intervalOf, isConfirmed, isFailing, slowestIntervalMs } from "../../state/registry/checks.ts";
 import type { CheckReport } from "../../state/registry/commands.ts";
 import { mayReturn } from "../../state/registry/data/removed-services.ts";
 import { areFewDown } from "../../state/legacy/registry/protection-before-10.ts";
@@ -132,18 +125,14 @@ export class CheckRunner {
     return this.#ranMs + Math.min(this.#parts.clock.monotonicMs() - this.#tickedAtMs, lagMs);
   }
 
-  get #probers(): Probers {
-    return { voters: this.#voters.ids, commandVersion: this.#parts.member.registry.commandVersion };
-  }
-
   #queueDue(nowMs: number): void {
     const { id } = this.#parts.member;
-    const probers = this.#probers;
+    const voters = this.#voters.ids;
     for (let due = this.#schedule.takeDue(nowMs); due !== null; due = this.#schedule.takeDue(nowMs)) {
       const { result } = due.check;
-      due.isAsked &&= probers.voters.includes(id) && !isConfirmed(result.silentFor, probers);
+      due.isAsked &&= voters.includes(id) && !isConfirmed(result.silentFor, voters);
       if (this.#isForgotten(due)) this.#schedule.forget(due.instance);
-      else if (due.isAsked || probersOf(due.hash, result, probers).includes(id)) this.#queue(due);
+      else if (due.isAsked || probersOf(due.hash, result, voters).includes(id)) this.#queue(due);
       else {
         due.streak = null;
         this.#planNext(due, nowMs);
@@ -297,7 +286,6 @@ export class CheckRunner {
     const { registry } = this.#parts.member;
     return (
       check.result.isHeld &&
-      isInForce("protectionCountsDown", registry) &&
       areFewDown(registry.service(namespace, service).instances, registry.settings(namespace, service))
     );
   }
@@ -308,15 +296,13 @@ export class CheckRunner {
     isAsked: boolean,
     isHeldNeedlessly: boolean,
   ): CheckReport | null {
-    const probers = this.#probers;
-    const isByAll = isInForce("allVotersConfirm", probers);
-    if (seen.outcome === "skipped" && !isByAll) return null;
+    const voters = this.#voters.ids;
     const found = {
-      outcome: seen.isRefused && isByAll ? "refused" : seen.outcome,
+      outcome: seen.isRefused ? "refused" : seen.outcome,
       output: seen.output,
     } as const;
     planned.streak ??= new Streak(this.#parts.member.id);
-    const news = planned.streak.add(found, planned.check, { ...probers, isAsked, isHeldNeedlessly });
+    const news = planned.streak.add(found, planned.check, { voters, isAsked, isHeldNeedlessly });
     const { status, output } = planned.check.result;
     const isSignOfLife = found.outcome === "passing" && status === "passing";
     const finding =
@@ -334,7 +320,7 @@ export class CheckRunner {
     const usualMs = planned.streak?.isSucceeding
       ? definition.intervalMs
       : intervalOf(definition, result, member.clusterNow());
-    const isHeld = result.status !== "critical" && isConfirmed(result.silentFor, this.#probers);
+    const isHeld = result.status !== "critical" && isConfirmed(result.silentFor, this.#voters.ids);
     const intervalMs = Math.min(
       usualMs,
       isHeld ? heldIntervalMsMax : planned.isRemoved ? slowestIntervalMs : Infinity,

@@ -1,19 +1,14 @@
 /** Counts the consecutive results of one check at one member, and decides which of them the cluster must learn. */
 
-import { isInForce } from "../../state/common/versions.ts";
-import {
-  isConfirmed,
-  isFailing,
-  type Check,
-  type ProbeCheck,
-  type Probers,
-} from "../../state/registry/checks.ts";
+import { isConfirmed, isFailing, type Check, type ProbeCheck } from "../../state/registry/checks.ts";
 import type { CheckReport } from "../../state/registry/commands.ts";
 
 export type Finding = Pick<CheckReport, "outcome" | "output">;
 type Probed = Check & { readonly definition: ProbeCheck };
 
-export interface Circumstances extends Probers {
+export interface Circumstances {
+  /** The voters that run probes at present. */
+  readonly voters: readonly string[];
   /** Another voter has waited for the threshold already, and needs a confirmation. */
   readonly isAsked: boolean;
   /** Protection held the check when the probe began, although few instances of the service were down. */
@@ -43,7 +38,7 @@ export class Streak {
     this.#failures = isSuccess ? 0 : this.#failures + 1;
     this.#needlessHolds = circumstances.isHeldNeedlessly ? this.#needlessHolds + 1 : 0;
     const finding = this.#pastThreshold(found, check, circumstances.isAsked);
-    return finding !== null && this.#isNews(finding, check, circumstances) ? finding : null;
+    return finding !== null && this.#isNews(finding, check, circumstances.voters) ? finding : null;
   }
 
   #pastThreshold(found: Finding, check: Probed, isAsked: boolean): Finding | null {
@@ -62,7 +57,7 @@ export class Streak {
     return warns && result.silentFor.length === 0 ? { outcome: "warning", output: found.output } : null;
   }
 
-  #isNews({ outcome, output }: Finding, check: Probed, probers: Probers): boolean {
+  #isNews({ outcome, output }: Finding, check: Probed, voters: readonly string[]): boolean {
     const { result } = check;
     if (outcome !== "silent" && outcome !== "refused")
       return (
@@ -71,15 +66,12 @@ export class Streak {
         ((outcome !== "passing" || result.silentFor.length > 0) && output !== result.output) ||
         result.member === null ||
         result.isHeld ||
-        result.silentFor.some((id) => id === this.#member || !probers.voters.includes(id))
+        result.silentFor.some((id) => id === this.#member || !voters.includes(id))
       );
     if (!result.silentFor.includes(this.#member)) return true;
-    if (!isConfirmed(result.silentFor, probers)) return false;
+    if (!isConfirmed(result.silentFor, voters)) return false;
     // One member keeps the reason up to date, because the members may have different ones.
-    if (isFailing(check))
-      return (
-        isInForce("allVotersConfirm", probers) && result.member === this.#member && output !== result.output
-      );
+    if (isFailing(check)) return result.member === this.#member && output !== result.output;
     // After an outage, the other voters get one interval to find that the target is back.
     return !result.isHeld || outcome === "refused" || this.#needlessHolds > 1;
   }

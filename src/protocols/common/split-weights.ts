@@ -6,15 +6,13 @@
 import { scaleFor, type Weighted } from "../../base/lib/split-scale.ts";
 import { finish } from "../../base/lib/steps.ts";
 import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { versionOf } from "../../state/registry/labels.ts";
 import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
-import { registryLimits } from "../../state/registry/limits.ts";
 
-/** The split of the service that has these instances, if weights show it. Call it in the step that has read them. */
+/** The split of the service that has these instances. Call it in the step that has read them. */
 export function splitOf(registry: MachineView, [first]: readonly Instance[]): TrafficSplit {
-  if (first === undefined || !isInForce("splitsInWeights", registry)) return [];
+  if (first === undefined) return [];
   return registry.settings(first.namespace, first.service).trafficSplit;
 }
 
@@ -65,18 +63,4 @@ export function weightToStore(
     );
   });
   return isListed ? stored : weight;
-}
-
-/** The lists of 1.2.0 have this metadata, and programs write it back: `SHOWN=STORED` for each weight, with commas between. */
-const scaledMark = "rollcall-weight";
-
-export function withoutScaledMark({ [scaledMark]: _, ...metadata }: Metadata): Metadata {
-  return metadata;
-}
-
-/** The stored weight, if the mark has one for this weight at this position. */
-export function unscaled(weight: number, metadata: Metadata | null | undefined, position = 0): number {
-  const pair = metadata?.[scaledMark]?.split(",")[position] ?? "";
-  const [, shown, stored] = /^(\d+)=(\d+(?:\.\d+)?(?:e-\d+)?)$/.exec(pair) ?? [];
-  return Number(shown) === weight && Number(stored) <= registryLimits.weightMax ? Number(stored) : weight;
 }

@@ -120,18 +120,7 @@ async function encoded(
   const { exchange, query, namespace } = call;
   const [path] = exchange.request.url?.split("?", 1) ?? [];
   const parameters = listParameters.map((name) => query.getAll(name));
-  // The end of an upgrade changes weights without a new revision.
-  const { commandVersion } = call.caller.view;
-  const key = JSON.stringify([
-    "consul",
-    path,
-    call.names,
-    call.datacenter,
-    namespace,
-    parameters,
-    machine,
-    commandVersion,
-  ]);
+  const key = JSON.stringify(["consul", path, call.names, call.datacenter, namespace, parameters, machine]);
   const list = await encodedOnce(call, {
     query: key,
     revision,

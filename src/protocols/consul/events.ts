@@ -22,7 +22,7 @@ import { shapes } from "./filter/selectors.ts";
 import { goPattern } from "./go-formats/pattern.ts";
 import { tagsOf } from "./translation/instances.ts";
 import { servicesOn } from "./services/lookup.ts";
-import { parseStored } from "../../serving/input/json.ts";
+import { parseStored } from "../../base/lib/parse-stored.ts";
 
 const storedEvents = z.array(
   z.object({

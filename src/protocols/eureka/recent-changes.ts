@@ -8,7 +8,7 @@ import type { Instance, InstanceKey } from "../../state/registry/model.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
-import { findLastVersions } from "../../serving/legacy/removed-instances.ts";
+import { findLastVersions } from "./removed-instances.ts";
 import { fieldsOf } from "./fields.ts";
 import { instanceJson, plainInstance, statusOf, type Action } from "./instances.ts";
 

@@ -5,7 +5,6 @@ import { isCopy } from "../../base/lib/link-marks.ts";
 import type { HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { bodySizes, readText } from "../../serving/listeners/http/body.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import type { Patch } from "../../state/registry/commands.ts";
 import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
@@ -179,7 +178,7 @@ async function asProvider(call: HttpCall): Promise<HttpCall> {
 async function reportOwnStatus(call: HttpCall, key: InstanceKey): Promise<HttpResponse> {
   const provider = await asProvider(call);
   const status = statusIn(call);
-  if (status === "draining" && isInForce("lastingDrains", call.caller.view)) {
+  if (status === "draining") {
     await provider.caller.write({ ...patchOf(key, { drained: true }), reason: overrideReason });
     return done;
   }

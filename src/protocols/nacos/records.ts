@@ -4,7 +4,7 @@ import type { z } from "zod";
 import type { Caller } from "../../serving/contract.ts";
 import type { Key, Put } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
-import { parseStored } from "../../serving/input/json.ts";
+import { parseStored } from "../../base/lib/parse-stored.ts";
 
 /** Null if the key is missing or has another shape. */
 export function recordIn<Value>(schema: z.ZodType<Value>, key: Key | null): Value | null {

@@ -3,11 +3,10 @@
 import { RollcallError } from "../../base/lib/errors.ts";
 import { writerLimitsOf } from "../../serving/access/lease-owners.ts";
 import { Conflict } from "../../serving/writes/update.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import type { NodeWrite, TransactionResult } from "../../state/keyspace/commands.ts";
 import type { OperationResult } from "../../state/keyspace/model.ts";
 import { resumedName } from "../../state/keyspace/node-names.ts";
-import { stepsToCreate, transactionOf } from "../../state/keyspace/node-writes.ts";
+import { stepsToCreate } from "../../state/keyspace/node-writes.ts";
 import { writerOf, type Client } from "./client.ts";
 import type { Group } from "./write-group.ts";
 import { WriteFailed, type Step, type Write } from "./writes.ts";
@@ -19,7 +18,7 @@ export interface DoneWrite {
 
 /** Nothing is written for a session that has ended or is continued elsewhere, not even a write that was on its way. */
 export async function submit(
-  { caller, registry, session }: Client,
+  { caller, session }: Client,
   group: Group,
 ): Promise<readonly TransactionResult[]> {
   const command = {
@@ -29,9 +28,7 @@ export async function submit(
     limits: writerLimitsOf(caller),
     writes: group.map((writes) => nodeWriteOf(writes, session.name)),
   } as const;
-  const writer = writerOf(caller);
-  if (isInForce("nodeWrites", registry)) return (await writer.write(command)).results;
-  return [await writer.write(transactionOf(command, command.writes[0]!))];
+  return (await writerOf(caller).write(command)).results;
 }
 
 function nodeWriteOf(writes: readonly Write[], session: string): NodeWrite {

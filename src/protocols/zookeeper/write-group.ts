@@ -1,6 +1,5 @@
 /** Which of a connection's waiting requests share one command, and how many may. */
 
-import { isInForce } from "../../state/common/versions.ts";
 import { parentOf } from "../../state/keyspace/node-names.ts";
 import type { Client } from "./client.ts";
 import { operations } from "./operations.ts";
@@ -43,7 +42,6 @@ export function nextGroupMax(groupMax: number, outcome: GroupOutcome): number {
 /** The writes of the first requests that can be committed together. Throws the error of the first request. */
 export function readGroup([first, ...later]: readonly WriteRequest[]): Group {
   const group = [first!.read()];
-  if (!isInForce("nodeWrites", first!.by.registry)) return group;
   const shown = new Map<string, number>();
   const deleted = new Set<string>();
   for (const request of later) {

@@ -4,9 +4,7 @@ import { isUnchanged } from "../../serving/writes/update.ts";
 import type { Comparison, KeyFacts, Operation, OperationResult } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import type { NewNode } from "../../state/keyspace/commands.ts";
-import { check, mustExist, noData, stepsToCreate } from "../../state/keyspace/node-writes.ts";
-import { withNumber } from "../../state/keyspace/sequence-numbers.ts";
-import { isInForce } from "../../state/common/versions.ts";
+import { check, mustExist, noData } from "../../state/keyspace/node-writes.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { announcedBy } from "../../serving/access/provider-keys.ts";
 import { withOrigin } from "../common/keys/copied-keys.ts";
@@ -31,7 +29,6 @@ import { leadsToGrant, mayWrite, mustControl, mustSee, mustWrite } from "./node-
 import { operations } from "./operations.ts";
 import {
   accessListName,
-  createdName,
   nodeName,
   nullName,
   parentOf,
@@ -171,7 +168,7 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
     operation,
     path,
     permit,
-    change: withoutOverwrite(by, {
+    change: {
       path,
       data: isEmptied ? noData : data,
       isSequential,
@@ -180,31 +177,13 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
       accessList: isOpen(accessList) ? null : bytesOfList(accessList),
       replacesLease: isSequential ? null : leaseThatGivesWay(name, by),
       instance,
-    }),
+    },
     writeResponse: (writer, results, registry) => {
       const node = writtenBy(results);
       writer.text(pathOf(node.name));
       if (operation !== operations.create) writeStat(writer, registry, node, data?.length ?? 0);
     },
   };
-}
-
-/**
- * Before the rule `sequencesSkip`, a sequential node replaces a copied node that has its number. So the create fails
- * when the counter reaches the next such node, as in ZooKeeper. The transaction compares, because other creates count too.
- */
-function withoutOverwrite({ registry, session }: Client, node: NewNode): Write["change"] {
-  if (!node.isSequential || isInForce("sequencesSkip", registry)) return node;
-  const [name, counter] = [nodeName(node.path), createdName(parentOf(node.path))];
-  // The colon comes after the digits.
-  const ahead = { name: withNumber(name, registry.key(counter)?.version ?? 0), end: `${name}:` };
-  const endings = registry.keys(ahead, { limit: 100 })?.keys.map((key) => key.name.slice(name.length));
-  const taken = endings?.find((ending) => /^\d{10}$/.test(ending));
-  if (taken === undefined) return node;
-  return [
-    check({ name: counter, target: "version", is: "<", value: Number(taken) }, "nodeExists"),
-    ...stepsToCreate(node, session.name),
-  ];
 }
 
 /**

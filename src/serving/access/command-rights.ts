@@ -1,5 +1,6 @@
 /** The rights that a command needs. Every write of a limited token is checked here, whatever its protocol. */
 
+import { consulMark, consulServiceMark } from "../../base/lib/reserved.ts";
 import type { KeyRange, Operation, Put, TransactionParts } from "../../state/keyspace/model.ts";
 import { transactionOf } from "../../state/keyspace/node-writes.ts";
 import type { AccessRight } from "../../base/lib/access-token.ts";
@@ -9,7 +10,6 @@ import { isProbe } from "../../state/registry/checks.ts";
 import { isNode, type InstanceKey } from "../../state/registry/model.ts";
 import type { Caller } from "../contract.ts";
 import { rangeResource } from "./key-resources.ts";
-import { marks } from "../legacy/untyped-checks.ts";
 import { servicesAt, servicesBeside } from "./provider-keys.ts";
 import { allServices, clusterResource, serviceResource, type Resource } from "./rights.ts";
 
@@ -30,9 +30,7 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
   switch (command.kind) {
     case "register": {
       const service = serviceResource(command);
-      const isProbed =
-        command.monitoring?.checks.some(({ definition }) => isProbe(definition)) ??
-        Boolean(command.health?.checks);
+      const isProbed = command.monitoring?.checks.some(({ definition }) => isProbe(definition));
       const needs: Need[] = [[onServices, service], ...needsOfMetadata(by, command, command.declared)];
       // A probe makes members open connections.
       return isProbed ? [...needs, ["check", service]] : needs;
@@ -111,7 +109,7 @@ function needsOfMetadata(
   return metadata ? [...needsOfAddress(key, metadata), ...needsOfConsulMarks(by, key, metadata)] : [];
 }
 
-const consulMarks: readonly string[] = [marks.consul, marks.service, linkMarks.consul];
+const consulMarks: readonly string[] = [consulMark, consulServiceMark, linkMarks.consul];
 
 /**
  * Consul's clients see an instance under any id and node that its marks name. Consul's gateway writes them after its own

@@ -7,7 +7,6 @@ import { anyGroup, type Grant } from "../../base/lib/access-token.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import type { WriterLimits } from "../../state/keyspace/commands.ts";
 import type { Command } from "../../state/machine/commands.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import type { Caller } from "../contract.ts";
 import { allKeysResource } from "./key-resources.ts";
 import { serviceResource } from "./rights.ts";
@@ -30,12 +29,7 @@ export function mayUseLease(writer: Writer, owner: string | null): boolean {
 }
 
 /** Undefined for a token that may write all keys and all services, or no keys. */
-export function writerLimitsOf({
-  name,
-  ownNames,
-  rights,
-  view,
-}: Writer & Pick<Caller, "view">): WriterLimits | undefined {
+export function writerLimitsOf({ name, ownNames, rights }: Writer): WriterLimits | undefined {
   if (name === null || !rights.has("write", "keys")) return undefined;
   // Keys announce instances only in this namespace.
   const services = (service: string) => serviceResource({ namespace: "default", service });
@@ -53,12 +47,12 @@ export function writerLimitsOf({
   return {
     servicePrefixes: namesOf(writing.filter(({ isExact }) => !isExact)),
     leaseOwners: usableOwners({ ownNames }),
-    ...(serviceNames.length > 0 && isInForce("exactGrants", view) && { serviceNames }),
+    ...(serviceNames.length > 0 && { serviceNames }),
   };
 }
 
 /** Adds the rights that only the state machine can check. */
-export function withWriterLimits(command: Command, caller: Writer & Pick<Caller, "view">): Command {
+export function withWriterLimits(command: Command, caller: Writer): Command {
   if (command.kind === "transaction") {
     const limits = writerLimitsOf(caller);
     return limits === undefined ? command : { ...command, limits };
@@ -68,6 +62,5 @@ export function withWriterLimits(command: Command, caller: Writer & Pick<Caller,
   if (caller.name !== anonymousName && !caller.rights.may("write", allKeysResource))
     return { ...command, owners };
   // Leases from before the upgrade, and from a time without tokens, have no owner.
-  const all = [...usableOwners(caller), ""];
-  return isInForce("writerLimits", caller.view) ? { ...command, owners: all } : command;
+  return { ...command, owners: [...usableOwners(caller), ""] };
 }

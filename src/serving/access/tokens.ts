@@ -10,16 +10,13 @@ import { hash } from "node:crypto";
 import { grantsOf, type AccessToken } from "../../base/lib/access-token.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { linksNamespace } from "../../base/lib/link-marks.ts";
 import { loginEnded, loginPrefix } from "../../base/lib/person.ts";
 import type { ProtocolTraits } from "../../base/lib/protocol-traits.ts";
 import { Anonymous } from "./anonymous.ts";
 import type { Credentials, Identity } from "./identity.ts";
-import { OwnLinks } from "../legacy/own-links.ts";
 import { Rights } from "./rights.ts";
 import type { IncomingRequest } from "../request.ts";
 import { isSealed, seal, TemporarySecrets } from "./temporary-secrets.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import {
   hasExpired,
   type Login,
@@ -54,7 +51,6 @@ export class Tokens {
   /** When the next secret expires that may be in use. */
   #nextExpiryMs = 0;
   readonly #anonymous = new Anonymous();
-  readonly #ownLinks = new OwnLinks();
   inFile: readonly AccessToken[] = [];
   #isOpen = true;
   #byDigest = new Map<string, Identity>();
@@ -110,7 +106,7 @@ export class Tokens {
   }
 
   /**
-   * A value that stands for this secret in Nacos' protocol. It is the secret itself until all members can read such values.
+   * A value that stands for this secret in Nacos' protocol.
    * Throws `unauthenticated` for a temporary secret, and `unavailable` while the member starts.
    */
   temporarySecret(secret: string, lifetimeMs: number): string {
@@ -122,13 +118,7 @@ export class Tokens {
         "unauthenticated",
         "The password must be a token, and not the result of a login.",
       );
-    const registry = this.#member()?.registry;
-    if (registry === undefined) throw stillStarting();
-    if (!isInForce("temporarySecrets", registry)) {
-      if (this.areUnknown) throw stillStarting();
-      // A new cluster has the first version until all members have connected. No release with Nacos' API is that old.
-      if (isInForce("versionStored", registry)) return secret;
-    }
+    if (this.#member() === null) throw stillStarting();
     return seal({ secret, endsAt: Date.now() + lifetimeMs }, digests);
   }
 
@@ -250,32 +240,23 @@ export class Tokens {
 
   #withName(name: string): Identity | undefined {
     const stored = this.#storedTokens?.named(name) ?? null;
-    return this.#withLinks(
-      this.#byName.get(name) ?? (stored === null ? undefined : this.#identityOf(stored, stored.secret)),
-    );
-  }
-
-  #withLinks(identity: Identity | undefined): Identity | undefined {
-    const registry = this.#member()?.registry;
-    if (!identity?.token || registry === undefined || registry.serviceCount(linksNamespace) === 0)
-      return identity;
-    return this.#ownLinks.addTo(identity, this.namesOf(identity.token.name)[0], registry);
+    return this.#byName.get(name) ?? (stored === null ? undefined : this.#identityOf(stored, stored.secret));
   }
 
   #withDigest(digest: string): Identity | undefined {
     const inFile = this.#byDigest.get(digest);
-    if (inFile !== undefined) return this.#withLinks(inFile);
+    if (inFile !== undefined) return inFile;
     const stored = this.#storedTokens?.withDigest(digest) ?? null;
     if (stored === null) return this.#withLogin(digest);
     const secret = stored.previous?.digest === digest ? stored.previous : stored.secret;
-    return this.#withLinks(this.#identityOf(stored, secret));
+    return this.#identityOf(stored, secret);
   }
 
   #withLogin(digest: string): Identity | undefined {
     const login = this.#logins?.withDigest(digest);
     const stored = login && this.#storedTokens?.named(login.token);
     if (!stored || hasExpired(stored.secret, Date.now())) return undefined;
-    return this.#withLinks(this.#identityOf(stored, login));
+    return this.#identityOf(stored, login);
   }
 
   /** Undefined once the secret has expired. */

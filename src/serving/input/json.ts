@@ -41,12 +41,3 @@ export function parseJson(text: string, rules?: JsonRules): unknown {
 export function parseForeignJson(text: string, rules?: JsonRules): unknown {
   return parseJson(withWholeCharacters(text), rules);
 }
-
-/** For stored texts: undefined unless the text is JSON of this schema. */
-export function parseStored<Value>(text: string, schema: z.ZodType<Value>): Value | undefined {
-  try {
-    return schema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
-}

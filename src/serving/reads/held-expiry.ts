@@ -2,7 +2,6 @@
 
 import { totalOf } from "../../api/diagnosis/holds.ts";
 import type { Json } from "../../api/types.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import type { HoldInEffect } from "../../state/registry/data/holds.ts";
 import type { Caller, Core } from "../contract.ts";
 
@@ -45,10 +44,10 @@ export class HeldExpiry {
       endsInMs: Math.max(0, until - now),
       endsInMsMax: Math.max(0, latestEnd - now),
     });
-    // The command line of 1.1.0 names the cause of each entry, so a cause has one entry for all namespaces.
+    // A cause has one entry for all namespaces.
     const byCause = Map.groupBy(found, (hold) => `${hold.cause} ${hold.member}`);
     return {
-      mode: !isInForce("holds", view) ? "unavailable" : expiry.mayHold ? "on" : "off",
+      mode: expiry.mayHold ? "on" : "off",
       holds: Array.from(byCause.values(), (same) => {
         const { cause, member: failed, namespace } = same[0]!;
         const namespaces = same.flatMap((hold) => {

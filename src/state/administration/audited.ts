@@ -12,7 +12,7 @@ import { keyRoots, type Key, type KeyChange, type Operation, type Lease } from "
 import { StoredKey } from "../keyspace/stored-key.ts";
 import { isUserKey, namespaceOfKey, shownKey } from "../keyspace/user-keys.ts";
 import type { KeyspaceView } from "../keyspace/view.ts";
-import { isAuditedBefore8, isPersistentBefore8 } from "../legacy/administration/audit-before-8.ts";
+import { isAuditedBefore8 } from "../legacy/administration/audit-before-8.ts";
 import { selectorOf, type Grant } from "../../base/lib/access-token.ts";
 import type { AuditAction } from "../../base/lib/audit.ts";
 import { joinNames } from "../../base/lib/names.ts";
@@ -62,7 +62,6 @@ export function mayBeAudited(operation: Operation, stored: Stored & Pick<Keyspac
   if (operation.kind === "delete") return true;
   const present = stored.key(operation.name);
   if (stored.atEndOf(operation.lease ?? present?.lease ?? "") !== "delete") return true;
-  if (!isInForce("auditByToken", stored)) return isPersistentBefore8(present);
   return isPersistent(present, stored);
 }
 

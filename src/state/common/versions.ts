@@ -3,11 +3,15 @@
  *
  * Members are upgraded one after the other and must apply every entry alike. So each new command, field, limit or
  * effect is a rule, which comes into force when all members know its version. Code for the time before a rule stays,
- * because old log entries are applied again. Ask `isInForce`, and compare no version numbers anywhere else.
+ * because old log entries are applied again. Ask `isInForce`, and compare no version numbers anywhere else. Outside
+ * `state/`, only the rules after `sharedVersion` may be asked for.
  */
 
 /** The newest version that this release knows. Raise it with the first new rule after a release. */
 export const commandVersion = 11;
+
+/** Every member that may run beside this release knows this version, so no new entry has a lower one. */
+export const sharedVersion = 10;
 
 /** Each rule, and the version that brought it. */
 export const ruleVersions = {
@@ -177,6 +181,11 @@ export type Rule = keyof typeof ruleVersions;
 /** `at`: whatever has the version in force, such as the counters of the state or a member's registry. */
 export function isInForce(rule: Rule, at: { readonly commandVersion: number }): boolean {
   return at.commandVersion >= ruleVersions[rule];
+}
+
+/** The version of a new entry. A state of an earlier version takes it on before it applies the entry's commands. */
+export function versionToWrite(at: { readonly commandVersion: number }): number {
+  return Math.max(at.commandVersion, sharedVersion);
 }
 
 /** The last version without the rule. */

@@ -10,7 +10,7 @@ import type { Failure } from "../common/failure.ts";
 import type { MachineView } from "./view.ts";
 import { bytesOfInstance, bytesToRegister } from "../registry/size.ts";
 import { isAction, mayBeAudited, reversalOf } from "../administration/audited.ts";
-import { isInForce } from "../common/versions.ts";
+import { versionToWrite } from "../common/versions.ts";
 import type { Origin } from "../common/shared-state.ts";
 
 const names: Readonly<Record<Command["kind"], string>> = {
@@ -131,14 +131,11 @@ export function originFor(
   origin: Origin | undefined,
   registry: Pick<MachineView, "key" | "lease" | "commandVersion" | "hasDeadInstanceAt">,
 ): Origin | undefined {
-  if (origin === undefined || !isInForce("administration", registry)) return undefined;
+  if (origin === undefined) return undefined;
   // Histories name the person too.
   if (origin.person !== undefined) return origin;
   // `dead-machines.ts` asks whether the registration comes from the machine of the dead instance.
-  const isArrival =
-    command.kind === "register" &&
-    isInForce("machinesEnd", registry) &&
-    registry.hasDeadInstanceAt(command.declared);
+  const isArrival = command.kind === "register" && registry.hasDeadInstanceAt(command.declared);
   return isArrival || isAudited(command, registry)
     ? { protocol: origin.protocol, address: origin.address }
     : undefined;
@@ -152,7 +149,7 @@ function isAudited(command: Command, registry: Parameters<typeof originFor>[2]):
     );
   if (command.kind !== "transaction") return command.kind === "revokeLease" || isAction(command);
   const stored = {
-    commandVersion: registry.commandVersion,
+    commandVersion: versionToWrite(registry),
     key: (name: string) => registry.key(name),
     atEndOf: (lease: string) => registry.lease(lease)?.atEnd ?? null,
   };

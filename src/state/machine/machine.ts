@@ -5,6 +5,7 @@
  * It is deterministic: the same entries in the same order give the same state, records and hash on every member.
  */
 
+import { versionToWrite } from "../common/versions.ts";
 import { noInstances } from "../../base/lib/instance-counts.ts";
 import { compareText } from "../../base/lib/names.ts";
 import { takeSteps } from "../../base/lib/steps.ts";
@@ -12,7 +13,7 @@ import { addressOf } from "../registry/silence.ts";
 import { applyBatch, type AppliedBatch } from "./apply.ts";
 import { firstDue } from "./due.ts";
 import { ExpiryView } from "./expiry-view.ts";
-import type { Command, CommandBatch, CommandResult } from "./commands.ts";
+import type { CommandBatch, CommandResult } from "./commands.ts";
 import { selectHistory } from "../registry/data/history.ts";
 import { loadState } from "./load.ts";
 import { instanceOf } from "../keyspace/described-instance.ts";
@@ -32,7 +33,7 @@ import type { StateRecord } from "../common/record-format.ts";
 import type { UsageView } from "../common/usage.ts";
 import type { StateChanges } from "../common/records.ts";
 import { hasChecks } from "../registry/data/service.ts";
-import { confirmationsOfSoleKeys, findSoleKeys } from "../legacy/machine/sole-key-before-9.ts";
+import { findSoleKeys } from "../legacy/machine/sole-key-before-9.ts";
 import { MachineState } from "./state.ts";
 import type { KeyQuery, KeysFound, KeyspaceUse, LeaseState } from "../keyspace/view.ts";
 import type {
@@ -323,7 +324,7 @@ export class Machine implements MachineView {
 
   get keyspaceUse(): KeyspaceUse {
     const { bytes, leaseCount: leases } = this.#state.keyspace;
-    const limits = keyspaceLimitsOf(this.commandVersion);
+    const limits = keyspaceLimitsOf(versionToWrite(this));
     const { keyspaceBytes: bytesMax, keyValueBytes: valueBytesMax, leases: leasesMax } = limits;
     return { bytes, bytesMax, valueBytesMax, leases, leasesMax };
   }
@@ -386,9 +387,9 @@ export class Machine implements MachineView {
     return this.#state.keyspace.announcing.namesOf(incarnation);
   }
 
-  /** Writes that keep members of earlier releases from differing during an upgrade. Usually none. */
-  upgradeWrites(): Iterable<Command> {
-    return confirmationsOfSoleKeys(this.#state);
+  /** The instances whose checks still have the form of the time before the rule `typedChecks`. Usually none. */
+  get untypedInstances(): ReadonlySet<{ readonly instance: Instance }> {
+    return this.#state.registry.untyped;
   }
 
   lease(id: string): LeaseState | null {

@@ -4,7 +4,6 @@
  */
 
 import { coversName, type Grant } from "../../base/lib/access-token.ts";
-import { isInForce } from "../common/versions.ts";
 
 /** An instance with a `warning` check is still up. */
 export const checkStatuses = ["passing", "warning", "critical"] as const;
@@ -166,18 +165,6 @@ export function isProbe(definition: CheckDefinition): definition is ProbeCheck {
   return definition.kind !== "ttl" && definition.kind !== "external";
 }
 
-/** The check without the fields of the rule `probeDetails`; the same object if it has none of them. */
-export function withoutProbeDetails(check: DeclaredCheck): DeclaredCheck {
-  const { definition } = check;
-  if (definition.kind === "http" && definition.redirectTls !== undefined) {
-    const { redirectTls: _, ...plain } = definition;
-    return { ...check, definition: plain };
-  }
-  if (definition.kind !== "tcp" || definition.failsAtRefusal === undefined) return check;
-  const { failsAtRefusal: _, ...plain } = definition;
-  return { ...check, definition: plain };
-}
-
 /** Whether the check is critical only because it has no result yet. */
 export function isPending({ result }: Check): boolean {
   return result.status === "critical" && result.member === null;
@@ -187,17 +174,9 @@ export function isFailing({ result }: Pick<Check, "result">): boolean {
   return result.status === "critical" && result.member !== null;
 }
 
-/** The voters that run probes at present, and the command version in force. */
-export interface Probers {
-  readonly voters: readonly string[];
-  readonly commandVersion: number;
-}
-
-/** Whether so many voters get no response that the fault lies with the target. */
-export function isConfirmed(silentFor: readonly string[], probers: Probers): boolean {
-  const { voters } = probers;
-  const needed = isInForce("allVotersConfirm", probers) ? voters.length : Math.min(2, voters.length);
-  return voters.filter((id) => silentFor.includes(id)).length >= needed;
+/** Whether all voters get no response, so that the fault lies with the target. */
+export function isConfirmed(silentFor: readonly string[], voters: readonly string[]): boolean {
+  return voters.every((id) => silentFor.includes(id));
 }
 
 export const slowestIntervalMs = 60_000;

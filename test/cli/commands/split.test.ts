@@ -116,7 +116,7 @@ const shares = sharesOf(
   versions.map((version) => ({ version, status: "up", weight: 1 })),
 );
 
-function listOf(protocols: readonly string[], isOfOlderMember = false) {
+function listOf(protocols: readonly string[]) {
   const clients = protocols.map((protocol): ClusterClient => ({
     protocol,
     address: "10.0.0.1",
@@ -124,7 +124,7 @@ function listOf(protocols: readonly string[], isOfOlderMember = false) {
     members: ["n1"],
     lastSeenAt: "",
     subscribed: false,
-    followsSplit: isOfOlderMember ? undefined : followingOf(protocol, true),
+    followsSplit: followingOf(protocol),
   }));
   return { clients, total: clients.length, silentMembers: [] };
 }
@@ -137,10 +137,6 @@ test("each consumer is named with the condition on which it follows a split", ()
     evenly,
   ]);
   expect(doubtsInWords(listOf(["xds", "prometheus"]), shares)).toEqual([]);
-});
-
-test("Nacos clients of an older member ignore the split", () => {
-  expect(doubtsInWords(listOf(["nacos"], true), shares)[0]).toContain("ignore the split: 10.0.0.1 (nacos)");
 });
 
 test("a list of consumers that is missing or incomplete does not pass for good news", () => {

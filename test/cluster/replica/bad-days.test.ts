@@ -1,7 +1,6 @@
 // Living and dead providers in the simulator. For more seeds: SEED=$RANDOM FUZZ=20 npm run unit -- replica/bad-days
 
 import { describe } from "vitest";
-import { versionBefore } from "../../../src/state/common/versions.ts";
 import { Fleet } from "../../simulation/fleet/fleet.ts";
 import { property } from "../../simulation/fleet/property.ts";
 import { kinds } from "../../simulation/fleet/provider.ts";
@@ -74,15 +73,6 @@ describe("the living stay", () => {
       fleet.passUntilTheDeadHaveLeft();
     });
 
-  for (const [name, lastsMs, fault] of faults)
-    property(`during an upgrade from 1.1.0, while ${name}`, (seed) => {
-      const fleet = new Fleet(seed, machines(30), Object.values(kinds), versionBefore("leaderDecides"));
-      const end = fault(fleet);
-      fleet.pass(lastsMs);
-      end();
-      fleet.pass(65_000);
-    });
-
   property("while a few wait to be accepted by overloaded members, and the others renew", (seed) => {
     const fleet = new Fleet(seed, machines(60));
     const [dead, ...waiting] = fleet.providers.slice(0, 10);
@@ -111,16 +101,6 @@ describe("the living stay", () => {
     fleet.pass(10_000);
     end();
     fleet.pass(65_000);
-  });
-
-  property("during an upgrade from 1.1.0, when most connections return sooner than the rest", (seed) => {
-    const fleet = new Fleet(seed, machines(30), [kinds.nacos], versionBefore("leaderDecides"));
-    const end = cutClients(fleet);
-    for (const provider of fleet.providers) provider.breakConnection(4_000);
-    fleet.pass(3_500);
-    end();
-    for (const provider of fleet.providers.slice(6)) provider.reconnect();
-    fleet.pass(10_000);
   });
 
   property("when a balancer restarts, and the followers report it late", (seed) => {

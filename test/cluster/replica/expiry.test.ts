@@ -1,5 +1,8 @@
 /** When a leader proposes an expiry. */
 
+import { anEnvelope } from "../../state/machine/harness.ts";
+import { commandVersion } from "../../../src/state/common/versions.ts";
+import { Machine } from "../../../src/state/machine/machine.ts";
 import { expect, test, vi } from "vitest";
 import { decodeCommands } from "../../../src/state/machine/command-codec.ts";
 import { defaultRaftConfig } from "../../../src/cluster/raft/config.ts";
@@ -12,12 +15,17 @@ import { ExpiryView } from "../../../src/state/machine/expiry-view.ts";
 import { aKey, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
 import { replicaOptions } from "../../support/clusters/replica-options.ts";
+import type { CheckMigration } from "../../../src/cluster/replica/migration/check-migration.ts";
 import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 import { VirtualProcess, VirtualTime } from "../../support/time/virtual-time.ts";
 
 /** A leader's expiry at this cluster time, with an instance that expires at 1,000. */
 function leaderAt(clusterTime: number) {
-  const facts = { deadline: 1_000 as number | null, isLeader: true };
+  const facts = { isLeader: true, isPending: false };
+  const registry = new Machine();
+  const envelopes = [anEnvelope(register("a", { ttlMs: 1_000 }))];
+  registry.apply({ version: commandVersion, envelopes }, 0);
+  const time = new VirtualTime();
   const proposals = new Proposals();
   const proposed: number[] = [];
   let turns = 0;
@@ -32,21 +40,22 @@ function leaderAt(clusterTime: number) {
     },
     wake: () => void (turns += 1),
   };
-  const applier = { registry: { nextDeadline: () => facts.deadline }, base: { last: { term: 1 } } };
+  const applier = { registry, base: { last: { term: 1 } } };
   const expiry = new Expiry(
-    replicaOptions(new VirtualProcess(new VirtualTime())),
+    replicaOptions(new VirtualProcess(time)),
     driver as unknown as RaftDriver,
     applier as unknown as Applier,
     proposals,
     { check: () => [] } as unknown as OwnTrouble,
+    facts as unknown as CheckMigration,
   );
-  return { expiry, facts, proposals, proposed, turns: () => turns };
+  return { expiry, time, facts, proposals, proposed, turns: () => turns };
 }
 
 test.each([
   ["before a lease expires", 999, {}],
-  ["when there are no leases", 5_000, { deadline: null }],
   ["by a follower", 5_000, { isLeader: false }],
+  ["while checks of an old form wait for their migration", 5_000, { isPending: true }],
 ])("no expiry is proposed %s", (_, clusterTime, changes) => {
   const { expiry, facts, proposed } = leaderAt(clusterTime);
   Object.assign(facts, changes);
@@ -55,21 +64,23 @@ test.each([
 });
 
 test("one expiry at a time is proposed, and asks for another turn when it was applied", () => {
-  const { expiry, proposals, proposed, turns } = leaderAt(1_000);
+  const { expiry, time, proposals, proposed, turns } = leaderAt(1_000);
   expiry.tick();
   expiry.tick();
   expect([proposed.length, turns()]).toEqual([1, 0]);
   proposals.appended(proposed[0]!, { term: 1, index: 5 });
   proposals.applied({ term: 1, index: 5 }, []);
   expect(turns()).toBe(1);
+  time.runFor(10);
   expiry.tick();
   expect(proposed).toHaveLength(2);
 });
 
 test("an expiry that was refused is proposed again in the next turn, but does not ask for that turn", () => {
-  const { expiry, proposals, proposed, turns } = leaderAt(1_000);
+  const { expiry, time, proposals, proposed, turns } = leaderAt(1_000);
   expiry.tick();
   proposals.rejected(proposed[0]!, "transferring");
+  time.runFor(10);
   expiry.tick();
   expect([proposed.length, turns()]).toEqual([2, 0]);
 });

@@ -1,7 +1,6 @@
 // How long the dead may stay, in the simulator. For more seeds: SEED=$RANDOM FUZZ=20 npm run unit -- ordinary-days
 
 import { describe } from "vitest";
-import { versionBefore } from "../../../src/state/common/versions.ts";
 import { Fleet } from "../../simulation/fleet/fleet.ts";
 import { property } from "../../simulation/fleet/property.ts";
 import { kinds, type Kind, type Provider } from "../../simulation/fleet/provider.ts";
@@ -188,38 +187,6 @@ describe("a dead provider leaves", () => {
     dead!.leavesByMs = fleet.world.time.nowMs + commitMs;
     fleet.pass(1_000);
   });
-});
-
-describe("while a member of 1.1.0 is left, and a hold keeps the providers of all namespaces", () => {
-  function mixedSite(kind: Kind, seed: number) {
-    const fleet = new Fleet(seed, [], undefined, versionBefore("leaderDecides"));
-    const deploy = (namespace: string, count: number): Provider[] =>
-      ["a", "b", "c"].flatMap((service) => fleet.deploy(count, { kind, namespace, service }));
-    const [production, staging] = [deploy("default", 4), deploy("staging", 1)];
-    fleet.pass(2 * kind.everyMs + fleet.random.below(kind.everyMs));
-    return { fleet, production, staging };
-  }
-
-  for (const client of ["etcd", "nacos"] as const) {
-    const kind = kinds[client];
-
-    property(`the death of a small namespace delays no expiry: ${client}`, (seed) => {
-      const { fleet, production, staging } = mixedSite(kind, seed);
-      fleet.kill([...staging, production[0]!], () => kind.ttlMs + 2_000, { closes: false });
-      fleet.passUntilTheDeadHaveLeft();
-    });
-
-    property(`a provider that does not return from a cut delays no later expiry: ${client}`, (seed) => {
-      const { fleet, production, staging } = mixedSite(kind, seed);
-      const end = cut(fleet.providers);
-      fleet.kill(staging.slice(0, 1), fiveMinutes, { closes: false });
-      fleet.pass(kind.ttlMs + 5_000);
-      end();
-      fleet.pass(60_000);
-      fleet.kill(production.slice(0, 1), onTime);
-      fleet.passUntilTheDeadHaveLeft();
-    });
-  }
 });
 
 describe("a dead holder's lock passes on, although its lease announces a provider that is held", () => {

@@ -12,16 +12,15 @@ import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
 const hugePort = Number("80808080808080808080");
 
-function startCluster(version = commandVersion): {
+function startCluster(): {
   cluster: VirtualCluster;
   leader: string;
   follower: string;
 } {
-  const commandVersions = { n1: version, n2: version, n3: version };
-  const cluster = new VirtualCluster({ members: 3, random: seededRandom(7), commandVersions });
+  const cluster = new VirtualCluster({ members: 3, random: seededRandom(7) });
   const leader = cluster.waitForLeader();
   cluster.time.runUntil(
-    () => cluster.ids.every((id) => cluster.replica(id).registry.commandVersion === version),
+    () => cluster.ids.every((id) => cluster.replica(id).registry.commandVersion === commandVersion),
     5_000,
     "the version is in force",
   );
@@ -83,7 +82,7 @@ function uncheckedBatch(version: number): Buffer {
 
 test("an entry with a huge port that an earlier release has committed is applied, and only that command fails", () => {
   const version = versionBefore("checkedCommands");
-  const { cluster, leader } = startCluster(version);
+  const { cluster, leader } = startCluster();
   const { core } = cluster.replica(leader);
   const payload = uncheckedBatch(version);
   core.step({ kind: "propose", nowMs: cluster.time.nowMs, ctx: -1, payload, ifTerm: null });
@@ -92,9 +91,9 @@ test("an entry with a huge port that an earlier release has committed is applied
   for (const id of cluster.ids) expect(listed(cluster, id)).toEqual(["a", "b"]);
 });
 
-test("such a batch is refused when a member of an earlier release forwards it, because that member could not apply it", () => {
+test("such a batch is refused when a member forwards it", () => {
   const version = versionBefore("checkedCommands");
-  const { cluster, leader, follower } = startCluster(version);
+  const { cluster, leader, follower } = startCluster();
   const replica = cluster.replica(leader);
   const replies: unknown[] = [];
   const request = { term: replica.term(), budgetMs: 1_000, payload: uncheckedBatch(version) };

@@ -1,13 +1,12 @@
 // When a member judges that it cannot serve, and that another one is better off.
 
 import { expect, test } from "vitest";
-import { versionBefore } from "../../../src/state/common/versions.ts";
 import { aKey, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
 import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
-function aCluster(commandVersions = {}) {
-  const cluster = new VirtualCluster({ members: 3, random: seededRandom(11), commandVersions });
+function aCluster() {
+  const cluster = new VirtualCluster({ members: 3, random: seededRandom(11) });
   const leader = cluster.waitForLeader();
   const [follower = "", other = ""] = cluster.ids.filter((id) => id !== leader);
   // While a lease exists, the leader writes every second.
@@ -102,14 +101,6 @@ test("when no leader can be elected, no member is better off", () => {
   const { cluster, downReasons } = aCluster();
   cluster.messageFilter = () => false;
   expect(new Set(downReasons().map(({ isOtherBetter }) => isOtherBetter))).toEqual(new Set([false]));
-});
-
-test("beside an older member, reports have no health, and readiness shows who is better off", () => {
-  const { cluster, follower, other, member, reported } = aCluster({ n1: versionBefore("standingReports") });
-  cluster.replica(other).setServingReport(() => ({ isReady: true, uptimeMs: 0, subscriptions: 0 }));
-  cluster.disks.get(follower)!.isHanging = true;
-  cluster.time.runFor(7_000);
-  expect([member.downReason(), reported()]).toEqual([{ kind: "behind", isOtherBetter: true }, undefined]);
 });
 
 test("the leader holds the leases of a member that cannot forward renewals", () => {

@@ -47,7 +47,6 @@ test("messages arrive once and in order over the streams", async () => {
     connected: true,
     version: "0.0.1",
     commandVersion: 1,
-    protocol: 6,
   });
 });
 
@@ -175,7 +174,8 @@ async function openUnreadStream(peer: TestPeer, channel: string): Promise<{ isCl
     host: "127.0.0.1",
     path: `/peer/stream?channel=${channel}`,
     headers: {
-      "rollcall-protocol": "1-1",
+      "rollcall-protocol": "5-6",
+      "rollcall-commands": "1-1",
       "rollcall-cluster": "9f3a5c1e00000000",
       "rollcall-from": "n9",
       "rollcall-from-incarnation": "n9-first",

@@ -67,7 +67,7 @@ const mismatches: readonly {
     what: "no common protocol version",
     other: { protocol: { min: 7, max: 8 } },
     sentence:
-      "refused by n2 at ADDRESS: it speaks protocol versions 7 to 8, this member 1 to 6: upgrade the older one",
+      "refused by n2 at ADDRESS: it speaks protocol versions 7 to 8, this member 5 to 6: upgrade the older one",
   },
   {
     what: "a member of an older release",
@@ -378,8 +378,8 @@ test.each(ranges)("of $one and $other the common version is $common", ({ one, ot
 
 test("members with overlapping protocol ranges talk", async () => {
   const [n1, n2] = [
-    await startPeer("n1", { protocol: { min: 1, max: 1 } }),
-    await startPeer("n2", { protocol: { min: 1, max: 2 } }),
+    await startPeer("n1", { protocol: { min: 5, max: 5 } }),
+    await startPeer("n2", { protocol: { min: 5, max: 6 } }),
   ];
   introduce(n1, n2);
   await eventually("both are connected", () => areConnected(n1, n2));

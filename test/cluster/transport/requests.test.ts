@@ -166,15 +166,14 @@ test.each(replies)("a reply is the same after encoding and decoding: $kind", (re
   expect(decodeResponse(encodeResponse(reply, protocolRange.max), frameBytesMax)).toEqual(reply);
 });
 
-test("the mark of the Node client is sent only to a member whose protocol has it", () => {
+test("the mark of the Node client reaches a member of 1.4.0", () => {
   const security = { completeMs: 1, tlsOptional: [], hasTokens: false };
   const client = { ...seenClient, protocol: "native", isEncrypted: false };
   const reply: PeerResponse = { kind: "clients", clients: [{ ...client, isNodeClient: true }], security };
-  expect(decodeResponse(encodeResponse(reply, 4), frameBytesMax)).toEqual(reply);
-  expect(encodeResponse(reply, 3)).toEqual(encodeResponse({ ...reply, clients: [client] }, 3));
+  expect(decodeResponse(encodeResponse(reply, 5), frameBytesMax)).toEqual(reply);
 });
 
-test("a backlog is reported only to a member whose protocol has it", () => {
+test("a backlog is reported to a member of 1.4.0", () => {
   const serving = { isReady: true, uptimeMs: 1, subscriptions: 2 };
   const reply = (more: object): PeerResponse => ({
     kind: "report",
@@ -182,28 +181,18 @@ test("a backlog is reported only to a member whose protocol has it", () => {
   });
   const withBacklog = reply({ hasBacklog: true });
   expect(decodeResponse(encodeResponse(withBacklog, 5), frameBytesMax)).toEqual(withBacklog);
-  expect(encodeResponse(withBacklog, 4)).toEqual(encodeResponse(reply({}), 4));
 });
 
-test("weaknesses are sent only to a member whose protocol has them", () => {
+test("weaknesses reach a member of 1.4.0", () => {
   const weaknesses = [{ member: "n1", peer: "n2", cause: "secret", detail: "refused" }] as const;
   const report = { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [] };
-  const pairs: readonly (readonly [PeerResponse, PeerResponse])[] = [
-    [
-      { kind: "clusterStatus", members: [], weaknesses },
-      { kind: "clusterStatus", members: [] },
-    ],
-    [
-      { kind: "report", report: { ...report, weaknesses } },
-      { kind: "report", report },
-    ],
+  const withWeaknesses: readonly PeerResponse[] = [
+    { kind: "clusterStatus", members: [], weaknesses },
+    { kind: "report", report: { ...report, weaknesses } },
   ];
-  for (const [reply, without] of pairs) {
-    expect(decodeResponse(encodeResponse(reply, 4), frameBytesMax)).toEqual(reply);
-    expect(encodeResponse(reply, 3)).toEqual(encodeResponse(without, 3));
+  for (const reply of withWeaknesses) {
+    expect(decodeResponse(encodeResponse(reply, 5), frameBytesMax)).toEqual(reply);
   }
-  const asking = encodeRequest({ kind: "report", report: { ...report, weaknesses } });
-  expect(asking).toEqual(encodeRequest({ kind: "report", report }));
 });
 
 test.each([

@@ -1,5 +1,6 @@
 // Snapshots pulled from a peer: whole, throttled, resumed where they were cut.
 
+import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import type { Member } from "../../../src/cluster/raft/types.ts";
 import type { StorageFailure } from "../../../src/cluster/replica/ports.ts";
@@ -81,7 +82,7 @@ test("all chunks arrive, in order and each once", async () => {
   expect(chunks).toEqual(Array.from({ length: 40 }, (_, position) => chunk(position)));
 });
 
-test("chunks travel compressed, except to a member of an older release, which does not ask for that", async () => {
+test("chunks travel compressed", async () => {
   const { leader, follower } = await startPair();
   leader.handler.onReadSnapshot = (_, position, done) => done(position < 3 ? new Uint8Array(10_000) : null);
   const bytesFor = async (query: string): Promise<number> => {
@@ -93,7 +94,6 @@ test("chunks travel compressed, except to a member of an older release, which do
     );
     return (await call(leader.port, { method: "GET", path, headers })).body.length;
   };
-  expect(await bytesFor("")).toBeGreaterThan(30_000);
   expect(await bytesFor("&chunks=gzip")).toBeLessThan(1_000);
 });
 
@@ -122,9 +122,9 @@ test("a broken transfer continues after the last chunk that was taken", async ()
     // rest.
     const isLast = asked.length === 4;
     const positions = isLast ? [from, from + 1, from + 2] : [from, from + 1];
-    for (const position of positions) response.write(encodeFrame(chunk(position)));
+    for (const position of positions) response.write(encodeFrame(gzipSync(chunk(position))));
     if (isLast) response.end(encodeFrame(new Uint8Array()));
-    else response.write(encodeFrame(chunk(from + 2)).subarray(0, 500), () => response.destroy());
+    else response.write(encodeFrame(gzipSync(chunk(from + 2))).subarray(0, 500), () => response.destroy());
   });
   follower.network.setPeers([{ id: "n1", incarnation: "n9-first", clientUrl: "http://c", peerUrl: url }]);
   const { chunks, failure } = await fetch(follower, "n1");
@@ -192,7 +192,7 @@ test("chunks that do not match their checksum are asked for again", async () => 
   const { url } = await startImpostor({ id: "n1" }, (path, response) => {
     if (!path.startsWith("/peer/snapshot")) return;
     attempts += 1;
-    const frame = encodeFrame(chunk(0));
+    const frame = encodeFrame(gzipSync(chunk(0)));
     if (attempts === 1) frame.writeUInt8(99, 100);
     response.end(Buffer.concat([frame, encodeFrame(new Uint8Array())]));
   });

@@ -53,24 +53,6 @@ test("forwarded writes are each answered with their own reply", async () => {
   expect(n2.handler.requests.map(({ from }) => from)).toEqual(terms.map(() => "n1"));
 });
 
-test.each([
-  { what: "to an older member", versions: [2, 1] },
-  { what: "by an older member", versions: [1, 2] },
-])("writes forwarded $what are requests of their own", async ({ versions }) => {
-  const [n1, n2] = await Promise.all(
-    versions.map((max, position) => startPeer(`n${position + 1}`, { protocol: { min: 1, max } })),
-  );
-  if (n1 === undefined || n2 === undefined) throw new Error("two members were started");
-  await connect(n1, n2);
-  n2.handler.onRequest = (_, reply) => reply(committed);
-  expect(await ask(n1, "n2", write())).toEqual({ kind: "response", response: committed });
-
-  const refusing = await startPeer("n3", { ...onlyStreams, protocol: { min: 1, max: 1 } });
-  introduce(n1, refusing);
-  await eventually("it is connected", () => n1.network.connection("n3").connected);
-  expect(await ask(n1, "n3", write())).toMatchObject({ kind: "notSent" });
-});
-
 const report = {
   kind: "report",
   report: { writeMs: 1, isSpaceShort: false, lagMs: 2, checkpoints: [] },
@@ -84,23 +66,6 @@ test("health reports need no request of their own", async () => {
   );
   n2.handler.onRequest = (_, reply) => reply(report);
   expect(await ask(n1, "n2", report)).toMatchObject({ kind: "response", response: report });
-});
-
-test.each([
-  { what: "of an older member", versions: [3, 2] },
-  { what: "for an older member", versions: [2, 3] },
-])("the health report $what is a request of its own", async ({ versions }) => {
-  for (const [settings, kind] of [
-    [{}, "response"],
-    [onlyStreams, "notSent"],
-  ] as const) {
-    const [n1, n2] = await Promise.all(
-      versions.map((max, i) => startPeer(`n${i + 1}`, { ...settings, protocol: { min: 1, max } })),
-    );
-    await connect(n1!, n2!);
-    n2!.handler.onRequest = (_, reply) => reply(report);
-    expect(await ask(n1!, "n2", report)).toMatchObject({ kind });
-  }
 });
 
 test("a reply may be larger than a message", async () => {

@@ -1,7 +1,6 @@
 /** Probes without a response: living providers stay when the members are cut off, and dead ones still go down. */
 
 import { expect, test } from "vitest";
-import { versionBefore } from "../../../src/state/common/versions.ts";
 import type { TcpCheck } from "../../../src/state/registry/checks.ts";
 import { statusOf } from "../../../src/state/registry/model.ts";
 import { tcpCheck } from "../../support/values/checks.ts";
@@ -106,9 +105,9 @@ test.each(Object.keys(deaths).flatMap((name) => silences.map((how) => [name, how
       expect(passing(fleet)).toBe(living);
       return fleet.nowMs;
     };
-    const old = new LocalMember();
-    old.commandVersion = versionBefore("holds");
-    expect((await downAtMs(new LocalMember())) - (await downAtMs(old))).toBeLessThanOrEqual(500);
+    const withoutHolds = new LocalMember();
+    withoutHolds.commit({ kind: "changeHolds", change: "off" });
+    expect((await downAtMs(new LocalMember())) - (await downAtMs(withoutHolds))).toBeLessThanOrEqual(500);
   },
 );
 

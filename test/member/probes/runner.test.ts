@@ -2,9 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { TcpCheck } from "../../../src/state/registry/checks.ts";
-import { versionBefore } from "../../../src/state/common/versions.ts";
 import { statusOf } from "../../../src/state/registry/model.ts";
-import { LocalMember } from "../../support/clusters/local-member.ts";
 import { tcpCheck } from "../../support/values/checks.ts";
 import { aKey } from "../../support/values/commands.ts";
 import { Fleet } from "./fleet.ts";
@@ -222,19 +220,6 @@ test("a minute after an outage, protection releases the instance that still hang
   await fleet.pass(68_000);
   expect([...takenDown]).toEqual([held[0]!.id]);
   expect(fleet.counts).toMatchObject({ up: 7, down: 1, suspect: 0 });
-});
-
-test("during an upgrade, two members confirm a timeout and a refusal needs no confirmation", async () => {
-  const state = new LocalMember();
-  state.commandVersion = versionBefore("allVotersConfirm");
-  const fleet = await healthy(4, {}, { state });
-  fleet.target = (id, member) => (id === "i0" ? "refused" : member === "n3" ? "skipped" : "silent");
-  await fleet.pass(10_000);
-  const results = state.registry.instances("default", "web").map(({ checks }) => checks[0]!.result);
-  const failures = results.filter(({ status }) => status === "critical");
-  expect(new Set(failures.map(({ output, silentFor }) => `${output} ${silentFor.length}`))).toEqual(
-    new Set(["connection refused 0", "silent 2"]),
-  );
 });
 
 test("long-dead instances are probed once a minute, and still return", async () => {

@@ -242,15 +242,6 @@ test("a held lock keeps its holder when its other spelling is created", async ()
   expect([await holder("q//lock", "release"), await others[1]!("q//lock")]).toEqual([true, true]);
 });
 
-test("beside an older member, a new key keeps its slashes, and a stored one is found", async () => {
-  const { consul, ask, keys } = await serveKeys("app/db");
-  consul.member.peerProtocol = 3;
-  await ask("PUT", "/kv/app//db", "admin", "new");
-  await ask("PUT", "/kv/q//lock");
-  expect(await keys()).toEqual(["app/db", "q//lock"]);
-  expect((await ask("GET", "/kv/app//db?raw")).text).toBe("new");
-});
-
 test.each([
   ["admin", "q/lock"],
   ["double", "q//lock"],

@@ -511,34 +511,18 @@ test("with the checker NONE, the health of persistent instances is set by hand",
   expect(await healths()).toEqual([true, true, true, false]);
 });
 
-test("a checker needs a known type, a port, a service, the right to check, and upgraded members", async () => {
+test("a checker needs a known type, a port, a service, and the right to check", async () => {
   const tokens = [token("writer", ["read", "write"]), token("checker", ["read", "write", "check"])];
-  const { member, ask } = await serveHttp({ tokens });
+  const { ask } = await serveHttp({ tokens });
   const statusOf = async (path: string, name = "checker") =>
     (await ask("PUT", `${path}&accessToken=${name}`)).status;
-  member.commandVersion = 7;
   await ask("POST", "ns/instance?serviceName=web&ip=10.0.0.1&port=1&accessToken=writer");
-  expect(await statusOf(checker("NONE"))).toBe(503);
-  member.commandVersion = 8;
-  member.commit({ kind: "expire" });
   expect(await statusOf(checker("NONE"))).toBe(400);
   await ask("POST", `ns/instance?${ofDb}&accessToken=writer`);
   expect(await statusOf(checker("NONE"), "writer")).toBe(403);
   expect(await statusOf(checker("MYSQL"))).toBe(400);
   expect(await statusOf(checker("TCP", "checkPort=0&useInstancePort4Check=false"))).toBe(400);
   expect(await statusOf(checker("NONE"))).toBe(200);
-});
-
-test("while a cluster is being upgraded, a persistent instance is stored as the last release stored it", async () => {
-  const { member, ask } = await serveHttp();
-  member.commandVersion = 6;
-  await ask("POST", "ns/instance?serviceName=web&ip=10.0.0.1&port=1");
-  await ask("POST", "ns/instance?serviceName=db&ip=10.0.0.1&port=5432&ephemeral=false");
-  const [stored] = member.registry.instances("default", "db");
-  expect(JSON.parse(stored?.health?.checks ?? "")).toMatchObject({ targets: [{ kind: "tcp", port: 5432 }] });
-  expect((await ask("GET", "ns/instance/list?serviceName=db")).json.hosts).toMatchObject([
-    { healthy: true, ephemeral: false },
-  ]);
 });
 
 const yaml = { requestId: "", group: "APP", dataId: "app.yaml", tenant: "", module: "config" };

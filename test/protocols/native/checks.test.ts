@@ -3,7 +3,6 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import type { AccessRight, AccessToken } from "../../../src/base/lib/access-token.ts";
-import { versionBefore } from "../../../src/state/common/versions.ts";
 import { report } from "../../support/values/checks.ts";
 import { serve } from "./harness.ts";
 
@@ -116,16 +115,4 @@ test("a process that drains itself is up when it registers again", async () => {
   expect((await get(path)).json.instance.status).toBe("draining");
   await register("a1");
   expect((await get(path)).json.instance.status).toBe("up");
-});
-
-test("drain and undrain work while members of an earlier release are in the cluster", async () => {
-  const { ask, register, member } = await serve();
-  member.commandVersion = versionBefore("lastingDrains");
-  await register("a1");
-  await ask("POST", `${path}/drain`);
-  await ask("PATCH", path, { body: { status: "up" } });
-  const changes = member.submitted.flatMap(({ command }) =>
-    command.kind === "patch" ? command.changes : [],
-  );
-  expect(changes).toEqual([{ status: "draining" }, { status: "up" }]);
 });

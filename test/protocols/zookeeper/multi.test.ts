@@ -7,7 +7,6 @@ import { Connection } from "../../../src/protocols/zookeeper/connection.ts";
 import { zooKeeperErrors } from "../../../src/protocols/zookeeper/errors.ts";
 import { operations } from "../../../src/protocols/zookeeper/operations.ts";
 import { zooKeeperServer } from "../../../src/protocols/zookeeper/server.ts";
-import { versionBefore } from "../../../src/state/common/versions.ts";
 import { nodeName, removalOf } from "../../../src/state/keyspace/node-names.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
 import { serve, type ServeOptions } from "../native/harness.ts";
@@ -135,15 +134,4 @@ test("a response waits for the events of its own session, and for no others (lon
     expect(client.events).toEqual(paths.map((path) => `created ${path}`));
   }
   expect(idle.events).toEqual([]);
-});
-
-test("during an upgrade from 1.0.0, a sequential create gets NodeExists at a copied node", async () => {
-  const { client } = await serveZooKeeper({}, versionBefore("sequencesSkip"));
-  await multi(client, create("/q"), create("/q/é-0000000003"), create("/q/é-0000000002.tmp"));
-  const item = create("/q/é-", 31, flags.sequential);
-  expect(await multi(client, item, item)).toEqual([0, zooKeeperErrors.nodeExists]);
-  const add = () => client.create("/q/é-", "", flags.sequential).catch(({ message }: Error) => message);
-  expect(await Promise.all([add(), add()])).toEqual(["/q/é-0000000002", "nodeExists"]);
-  await client.delete("/q/é-0000000003");
-  expect(await add()).toBe("/q/é-0000000003");
 });

@@ -6,7 +6,6 @@ import { RollcallError } from "../../../src/base/lib/errors.ts";
 import type { JuteWriter } from "../../../src/base/lib/jute.ts";
 import { operations } from "../../../src/protocols/zookeeper/operations.ts";
 import { zooKeeperServer } from "../../../src/protocols/zookeeper/server.ts";
-import { versionBefore } from "../../../src/state/common/versions.ts";
 import { isGrowth } from "../../../src/state/machine/command-facts.ts";
 import { serveNothing, type ServeOptions } from "../native/harness.ts";
 import { LocalMember } from "../../support/clusters/local-member.ts";
@@ -176,15 +175,13 @@ async function answerTo(client: ZooKeeperClient, { operation, write }: Request):
   return body.toString("hex").replaceAll(client.session.id.toString(16).padStart(16, "0"), "");
 }
 
-test("writes that are sent together get the responses that they get one by one, also from an older cluster (long)", async () => {
+test("writes that are sent together get the responses that they get one by one (long)", async () => {
   await checkProperty(
     "zookeeper-pipeline",
     60,
     fc.array(request, { minLength: 10, maxLength: 30 }),
     async (requests) => {
-      const older = new LocalMember();
-      older.commandVersion = versionBefore("nodeWrites");
-      const clients = [await connected(older), await connected()];
+      const clients = [await connected(), await connected()];
       const expected: unknown[] = [];
       for (const one of requests) expected.push(...(await outcomes([answerTo(clients[0]!, one)])));
       expect(await outcomes(requests.map((one) => answerTo(clients[1]!, one)))).toEqual(expected);

@@ -1,11 +1,9 @@
 /** What grants mean for requests. rights.test.ts has the rules, and test/guarantees what holds in every protocol. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { typedGrants, type GrantsJson } from "../../../src/base/lib/access-token.ts";
+import type { GrantsJson } from "../../../src/base/lib/access-token.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
-import { ruleVersions } from "../../../src/state/common/versions.ts";
-import { versionOf } from "../../../src/state/machine/versions.ts";
 import { allDrivers } from "../../guarantees/all-drivers.ts";
 import { admin, aToken, aWorld } from "../../guarantees/world.ts";
 import { aRequest } from "../../support/clusters/local-core.ts";
@@ -58,13 +56,6 @@ test("a provider with an exact name replaces its own key, and cannot delete that
   expect((await put("db")).status).toBe(200);
   expect((await etcd("kv/deleterange", { key: btoa("apps/"), range_end: btoa("apps0") })).status).toBe(403);
   expect(leader.member.registry.instanceCount).toBe(2);
-});
-
-test("an exact name is stored only when all members know the form", () => {
-  const grants = typedGrants({ write: ["services=db"] });
-  expect(versionOf({ kind: "addToken", name: "a", digest: "", grants, lifetimeMs: null })).toBe(
-    ruleVersions.exactGrants,
-  );
 });
 
 test("a token that reads all and writes one namespace registers there, also after grants are added", async () => {

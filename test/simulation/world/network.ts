@@ -196,7 +196,7 @@ export class SimNetwork {
       connection: (id) => {
         const peer = this.#reach(self, id);
         const commandVersion = peer?.handler.commandVersions.known ?? null;
-        return { connected: peer !== null, protocol: null, version: "0.0.0", commandVersion };
+        return { connected: peer !== null, version: "0.0.0", commandVersion };
       },
     };
   }

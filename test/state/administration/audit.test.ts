@@ -71,10 +71,6 @@ test("registrations and renewals take no more room in the log, also those by key
   for (const command of commands) expect(originFor(command, origin, harness.registry)).toBeUndefined();
 });
 
-test("members that are not upgraded yet get no origin", () => {
-  expect(originFor(remove("etcd/a"), origin, new Harness(6).registry)).toBeUndefined();
-});
-
 test("a key with a lease is recorded when another token deletes it, or revokes its lease", () => {
   as("a", lease);
   for (const name of ["own", "taken", "revoked"])
@@ -247,17 +243,13 @@ test("before version 8, a new lease of a key, a key under a lock and an ACL are 
   ]);
 });
 
-test.each([
-  [7, undefined],
-  [8, origin],
-])("at version %i, a write that takes a key from its lock has the origin %j", (version, expected) => {
-  harness = new Harness(version);
+test("a write that takes a key from its lock has its origin", () => {
   as("a", lease);
   as("a", { ...lease, id: "consul/1", atEnd: "release" });
   as("a", transaction([put("consul/locked", "1", { lease: "consul/1" }), put("consul/lasting", "1")]));
   const originOf = (name: string) =>
     originFor(transaction([put(name, "2", { lease: lease.id })]), origin, harness.registry);
-  expect([originOf("consul/locked"), originOf("consul/lasting")]).toEqual([expected, origin]);
+  expect([originOf("consul/locked"), originOf("consul/lasting")]).toEqual([origin, origin]);
 });
 
 test("before version 8, all tokens share one bound, and the oldest entries go (long)", () => {

@@ -3,7 +3,6 @@ import { administrationLimits as limits, type AddLogin } from "../../../src/stat
 import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import { decodeCommands } from "../../../src/state/machine/command-codec.ts";
 import { continueAfterRestore } from "../../../src/state/machine/restore.ts";
-import { versionOf } from "../../../src/state/machine/versions.ts";
 import { register } from "../../support/values/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 
@@ -83,10 +82,6 @@ test("a login needs a stored token, a new secret and a lifetime of at most a wee
   expect(names()).toEqual([]);
 });
 
-test("no login is written while a member runs 1.0.0", () => {
-  expect(versionOf(login("ada"))).toBe(9);
-});
-
 test("a history has the id of a person beside the name, once all members know that", () => {
   harness = new Harness(versionBefore("personIdsInHistories"));
   const person = { id: "corp:eve", name: "on-call@example.com" };
@@ -138,9 +133,4 @@ test("a job with more allocations than a person may have logins loses none of th
   );
   harness.entry(...[...logins, login("job")].map((one) => anEnvelope(one)));
   expect(names()).toHaveLength(limits.loginsPerPerson + 2);
-});
-
-test("no login is renewable while a member runs 1.1.0", () => {
-  expect(versionOf(login("job", { isRenewable: true }))).toBe(10);
-  expect(versionOf({ kind: "renewLogins", digests: [] })).toBe(10);
 });

@@ -221,9 +221,6 @@ test("before version 9 only the key that was written last counts, also after a r
   const harness = grantLeases(new Harness(versionBefore("severalKeys")), ["l"]);
   harness.ok(transaction([announcing("stable"), announcing("canary")]));
   harness.restart();
-  expect([...harness.registry.upgradeWrites()]).toMatchObject([
-    { success: [{ success: [{ name: "canary" }] }] },
-  ]);
   harness.ok(transaction([removal("canary")]));
   expect([harness.ids(), keysOf(harness)]).toEqual([[], ["stable="]]);
 });

@@ -3,8 +3,6 @@
 import { expect, test } from "vitest";
 import { describedInstance } from "../../../src/protocols/common/keys/described-instance.ts";
 import type { Operation } from "../../../src/state/keyspace/model.ts";
-import { versionOf } from "../../../src/state/machine/versions.ts";
-import { ruleVersions } from "../../../src/state/common/versions.ts";
 import { Harness } from "../machine/harness.ts";
 import { bytes, put, transaction } from "./keys.ts";
 
@@ -40,9 +38,4 @@ test("only its owner attaches keys to a lease, or revokes it", () => {
   expect(harness.fails({ kind: "revokeLease", id: "b", owners: ["a", ""] }).code).toBe("forbidden");
   harness.ok(asA(put("x", "", { lease: "a" })));
   harness.ok({ kind: "revokeLease", id: "a", owners: ["a"] });
-});
-
-test("limits wait until all members know them", () => {
-  expect(versionOf(asA())).toBe(ruleVersions.writerLimits);
-  expect(versionOf({ kind: "revokeLease", id: "a", owners: [] })).toBe(ruleVersions.writerLimits);
 });

@@ -4,7 +4,6 @@ import { registryLimits } from "../../../src/state/registry/limits.ts";
 import type { Declaration } from "../../../src/state/registry/model.ts";
 import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
-import { versionOf } from "../../../src/state/machine/versions.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 
 test("the first registration gets revision 1, which is also its incarnation", () => {
@@ -209,7 +208,7 @@ test("tags and metadata have a bound together", () => {
   expect(new Harness().fails(register("a", { metadata })).detail).toContain("tags and metadata");
 });
 
-test("before all members know version 4, its names and limits are refused as by the others", () => {
+test("an entry before version 4 is refused for the names and limits that came with it", () => {
   const wide = [
     { ...register("a"), id: "a/b" },
     register("a", { tags: [text(129)] }),
@@ -220,9 +219,7 @@ test("before all members know version 4, its names and limits are refused as by 
     const before = new Machine().apply({ version: 3, envelopes }, 0);
     expect(before.results).toMatchObject([{ ok: false, code: "invalid_argument" }]);
     expect(new Machine().apply({ version: 4, envelopes }, 0).results).toMatchObject([{ ok: true }]);
-    expect(versionOf(command)).toBe(4);
   }
-  expect(versionOf(register("a"))).toBe(1);
 });
 
 test("names and keys such as __proto__ are like any other", () => {

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { versionOf } from "../../../src/state/machine/versions.ts";
 import { registryLimits } from "../../../src/state/registry/limits.ts";
 import { defaultServiceSettings, type ServiceSettings } from "../../../src/state/registry/model.ts";
 import { Harness } from "../machine/harness.ts";
@@ -101,12 +100,6 @@ test("a traffic split is kept, told to watches, and in the history with its auth
       ["settings", "trafficSplit none -> v1=95 v2=5"],
     ],
   );
-});
-
-test("a traffic split waits until all members know it", () => {
-  const command = { kind: "setSettings", namespace: "default", service: "web" } as const;
-  expect(versionOf({ ...command, changes: { trafficSplit: [] } })).toBe(5);
-  expect(versionOf({ ...command, changes: { protectionMinInstances: 3 } })).toBe(1);
 });
 
 test.each<readonly [string, ServiceSettings["trafficSplit"]]>([

@@ -41,8 +41,6 @@ export class LocalMember implements RegistryMember {
   registry = new Machine();
   /** Of the next commands. An earlier one: as in a cluster that is not upgraded yet. */
   commandVersion = commandVersion;
-  /** A number: as beside members that speak this version of the peer protocol. */
-  peerProtocol = Infinity;
   /** The errors for the next writes and renewals, in this order. */
   readonly refusals: RollcallError[] = [];
   /** The number of reads that were allowed. */
@@ -250,10 +248,6 @@ export class LocalMember implements RegistryMember {
 
   hasJustRestarted(): boolean {
     return this.starting;
-  }
-
-  oldestPeerProtocol(): number {
-    return this.peerProtocol;
   }
 
   delaysReads(): boolean {

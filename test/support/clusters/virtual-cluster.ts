@@ -274,7 +274,6 @@ export class VirtualCluster {
           connected: peer !== null && this.canDial(id, self),
           version: "0.0.0",
           commandVersion,
-          protocol: null,
         };
       },
     };

@@ -1,10 +1,10 @@
 // What the member stores while it is measured. All shapes have the same names, so the same requests fit them.
 
+import { consulMark, consulServiceMark } from "../../../../src/base/lib/reserved.ts";
 import { packContent } from "../../../../src/protocols/consul/keys/entry.ts";
 import { leaseNameOf } from "../../../../src/protocols/etcd/names.ts";
 import { encodeConfiguration } from "../../../../src/protocols/nacos/configurations/stored-configuration.ts";
 import { nodeName } from "../../../../src/state/keyspace/node-names.ts";
-import { marks } from "../../../../src/serving/legacy/untyped-checks.ts";
 import { configurationKeyName } from "../../../../src/state/keyspace/configuration-keys.ts";
 import { keyRoots } from "../../../../src/state/keyspace/model.ts";
 import type { Command } from "../../../../src/state/machine/commands.ts";
@@ -70,8 +70,8 @@ function instance(i: number, name: string, on: string): Command {
   const metadata = [
     ["owner", "payments"],
     ["rack", `r${i % 40}`],
-    [marks.consul, "{}"],
-    [marks.service, JSON.stringify({ id, node: on })],
+    [consulMark, "{}"],
+    [consulServiceMark, JSON.stringify({ id, node: on })],
   ] as const;
   const declared = { host: hostOf(i), zone: `zone-${i % 3}`, tags: ["blue"], metadata, ttlMs: 86_400_000 };
   return { ...register(id, declared, name), monitoring: { checks: [], hasLease: true, node: on } };
@@ -117,7 +117,7 @@ function* keys(count: number): Iterable<Command> {
 
 function* configurations(count: number): Iterable<Command> {
   const stored = { content: value.toString(), type: "text", encryptedDataKey: "", by: null, earlier: [] };
-  const bytes = encodeConfiguration(stored, true);
+  const bytes = encodeConfiguration(stored);
   for (let i = 0; i < count; i += 1)
     yield put(configurationKeyName({ namespace: "default", group: "all", dataId: idOf(i) }), bytes);
 }

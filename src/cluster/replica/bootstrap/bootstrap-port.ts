@@ -91,7 +91,14 @@ export type BootstrapOutcome<Body> =
   /** No response, or not ready to respond: ask again. */
   | { readonly kind: "unreachable"; readonly reason: string }
   /** Another member responds at that address, or one with another secret or protocol version. */
-  | { readonly kind: "refused"; readonly reason: string };
+  | { readonly kind: "refused"; readonly reason: string; readonly tooOld?: TooOldPeer };
+
+/** A member whose release cannot run beside this one. */
+export interface TooOldPeer {
+  readonly clusterId: string | null;
+  /** The newest that it knows. */
+  readonly commandVersion: number;
+}
 
 /** One member of the `--members` list. */
 export interface BootstrapPeer {

@@ -107,7 +107,6 @@ export class Census {
   readonly #returns = new Map<string, number>();
   readonly #services = new Map<string, ServiceCount>();
   readonly #namespaces = new Map<string, NamespaceCount>();
-  readonly #clusters = new Map<string, Pick<NamespaceCount, "all" | "connected">>();
   #departures: ReadonlyMap<string, readonly Departure[]> | null = null;
 
   constructor(view: ExpiryView, lost: LostTime, now: number) {
@@ -171,20 +170,6 @@ export class Census {
         if (own === null && wasHeard(peer, shared) && peer.heardSince <= silence.missedAt)
           for (const machines of groupsOf(peer)) machines.addUninterrupted(peer);
       return { all, connected, firstHeardAt, missedAt };
-    });
-  }
-
-  /** The machines of all namespaces. `withReturned`: whether a peer that is back still counts as silent. */
-  ofCluster(silence: Silence, withReturned: boolean): Pick<NamespaceCount, "all" | "connected"> {
-    return this.#clusters.getOrInsertComputed(`${keyOf(silence)} ${withReturned}`, () => {
-      const [all, connected] = [new Machines(), new Machines()];
-      for (const peer of this.#sampleOf(null, silence.isOfCheck)) {
-        const own = this.#silenceOf(peer, silence);
-        for (const machines of peer.isConnection ? [all, connected] : [all])
-          if (own !== null && (withReturned || own.endedAt > this.#now)) machines.addSilent(peer);
-          else if (this.#isHeard(peer, own, silence)) machines.addUninterrupted(peer);
-      }
-      return { all, connected };
     });
   }
 

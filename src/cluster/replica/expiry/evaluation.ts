@@ -1,6 +1,5 @@
 /** One evaluation: applies `rule.ts` to the deadlines that have passed, and collects what ends and what is marked. */
 
-import type { HoldCause } from "../../../base/lib/hold-causes.ts";
 import type { Decisions, End } from "../../../state/machine/commands.ts";
 import type { ExpiryView, Overdue, Provider } from "../../../state/machine/expiry-view.ts";
 import type { TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
@@ -10,15 +9,10 @@ import { longestMs } from "./hold-times.ts";
 import { newMarks, type Kept } from "./marks.ts";
 import type { RecentBreaks } from "./recent-breaks.ts";
 import { judge } from "./rule.ts";
-import type { HeldCase } from "./version-9.ts";
 
 export interface Evaluation extends Decisions {
-  /** Before the rule `leaderDecides`: the causes to note. Each such note holds the providers of all namespaces. */
-  readonly causesOfCluster: () => ReadonlySet<HoldCause>;
   /** Whether any deadline has not ended. */
   readonly keepsAny: boolean;
-  /** Whether a broken connection waits for the reports of others. */
-  readonly isAwaiting: boolean;
   /** In units of about 1 µs. */
   readonly work: number;
   /** How many evaluations it takes to judge all deadlines. */
@@ -50,7 +44,6 @@ class Evaluator {
   readonly #evidence: Evidence;
   /** The hold of each instance that ends first. */
   readonly #held = new Map<Instance, Kept>();
-  readonly #heldCases: HeldCase[] = [];
   readonly #awaitedMs = new Map<string, number>();
   #namespacesWithMarks: ReadonlySet<string> | null = null;
 
@@ -68,16 +61,14 @@ class Evaluator {
   run(): Evaluation {
     const ready = this.#overdue.filter((due) => !this.#isAwaited(due));
     const ends = ready.flatMap((due) => this.#endOf(due) ?? []);
-    const { census, searchWork, holdsOfVersion9 } = this.#evidence;
+    const { census, searchWork } = this.#evidence;
     return {
       ends,
       marks: [
         ...newMarks(this.#held.values(), this.#now, this.#wallMs),
         ...this.#view.needlessMarks(this.#now),
       ],
-      causesOfCluster: () => holdsOfVersion9.causesOfCluster(this.#heldCases),
       keepsAny: ends.length < this.#overdue.length,
-      isAwaiting: ready.length < this.#overdue.length,
       // Judging a deadline takes about 15 µs.
       work: 15 * this.#overdue.length + census.work + this.#view.markCount + searchWork,
       parts: this.#parts,
@@ -136,7 +127,6 @@ class Evaluator {
     const kept = judge(one, this.#evidence);
     if (kept === null) return null;
     const { provider, hold } = kept;
-    this.#heldCases.push({ cause: hold.cause, wait: one.wait, silence: one.silence });
     if (hold.until < (this.#held.get(provider.instance)?.hold.until ?? Infinity))
       this.#held.set(provider.instance, kept);
     return hold;

@@ -9,7 +9,6 @@ import { Census } from "./census.ts";
 import { Locks } from "./locks.ts";
 import { LostTime } from "./lost-time.ts";
 import { Newcomers } from "./newcomers.ts";
-import { HoldsOfVersion9 } from "./version-9.ts";
 
 /** A provider, and the sign of life that it owes. */
 export interface Case {
@@ -26,7 +25,6 @@ export class Evidence {
   readonly lost: LostTime;
   readonly census: Census;
   readonly locks: Locks;
-  readonly holdsOfVersion9: HoldsOfVersion9;
   readonly #troubles: readonly TroubleSpan[];
   readonly #overdue: readonly Overdue[];
   /** By service: the expiries of this evaluation, which its window does not have yet. */
@@ -39,7 +37,6 @@ export class Evidence {
     this.lost = new LostTime(troubles, now);
     this.census = new Census(view, this.lost, now);
     this.locks = new Locks(view, this.lost, this.census, now);
-    this.holdsOfVersion9 = new HoldsOfVersion9(troubles, this.census);
     this.#troubles = troubles;
     this.#overdue = overdue;
   }
@@ -59,12 +56,23 @@ export class Evidence {
 
   /** Whether an earlier evaluation has held the provider, also one of another leader. */
   wasHeld({ provider, wait }: Case): boolean {
-    return ownHold(provider.instance) !== null || this.holdsOfVersion9.haveHeld(wait);
+    return ownHold(provider.instance) !== null || this.#isHeldByNote(wait);
   }
 
   wasHeldWithNamespace({ provider, wait }: Case): boolean {
     const cause = ownHold(provider.instance)?.cause;
-    return (cause !== undefined && isOfNamespace(cause)) || this.holdsOfVersion9.haveHeld(wait);
+    return (cause !== undefined && isOfNamespace(cause)) || this.#isHeldByNote(wait);
+  }
+
+  /**
+   * A state from before the rule `leaderDecides` may have a hold that marks no instance, and is only a note of trouble. It
+   * stands for the providers that fell silent by its beginning, or within their TTL of it.
+   */
+  #isHeldByNote({ heardAt, dueAt, ttlMs }: Wait): boolean {
+    return this.#troubles.some(
+      ({ cause, since, lastAt }) =>
+        (cause === "silence" || cause === "connections") && heardAt <= since + ttlMs && dueAt <= lastAt,
+    );
   }
 
   /** Each voter probes a sample of the namespace before it reports a silence, and notes if most of that is silent. */

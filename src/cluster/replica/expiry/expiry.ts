@@ -6,13 +6,14 @@
  * removes nothing that was renewed.
  */
 
-import { isInForce } from "../../../state/common/versions.ts";
+import { versionToWrite } from "../../../state/common/versions.ts";
 import type { Command, End, Mark } from "../../../state/machine/commands.ts";
 import { freshMs } from "../../../state/machine/expiry-view.ts";
 import { isSameTrouble, withSpan, type TroubleSpan } from "../../../state/registry/data/holds.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import type { Applier } from "../driver/applier.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
+import type { CheckMigration } from "../migration/check-migration.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import { LeaderProposal } from "../writes/leader-proposal.ts";
 import type { Proposals } from "../writes/proposals.ts";
@@ -34,6 +35,7 @@ export class Expiry {
   readonly #driver: RaftDriver;
   readonly #applier: Applier;
   readonly #ownTrouble: OwnTrouble;
+  readonly #migration: CheckMigration;
   readonly #proposal: LeaderProposal;
   readonly #breaks = new RecentBreaks();
   /** Trouble that the applied state does not have yet. */
@@ -54,11 +56,13 @@ export class Expiry {
     applier: Applier,
     proposals: Proposals,
     ownTrouble: OwnTrouble,
+    migration: CheckMigration,
   ) {
     this.#options = options;
     this.#driver = driver;
     this.#applier = applier;
     this.#ownTrouble = ownTrouble;
+    this.#migration = migration;
     this.#proposal = new LeaderProposal(options.ports.clock, driver, proposals);
     const now = (): number => driver.core.clusterTime(options.ports.clock.monotonicMs());
     proposals.onWrites = (batch) => this.#breaks.note(batch, applier.registry, now);
@@ -83,22 +87,20 @@ export class Expiry {
       this.#breaks.forgetOld(isLeader ? core.clusterTime(nowMs) : Infinity);
       if (!isLeader) [this.#ends, this.#marks] = [[], []];
     }
-    if (!isCaughtUp || !this.#proposal.isPossible) return;
+    if (!isCaughtUp || !this.#proposal.isPossible || this.#migration.isPending) return;
     const now = core.clusterTime(nowMs);
-    const expire = isInForce("leaderDecides", registry)
-      ? this.#decide(now, nowMs)
-      : this.#asVersion9(now, nowMs);
+    const expire = this.#decide(now, nowMs);
     const commands = [...this.#notes(nowMs, expire !== null), ...(expire === null ? [] : [expire])];
     if (commands.length === 0) return;
     const by = { member: self.id, at: ports.clock.wallMs(), idempotencyKey: null, by: null };
     const envelopes = commands.map((command) => ({ command, ...by }));
     // One entry removes a bounded number of instances, and more may have expired.
-    this.#proposal.propose({ version: registry.commandVersion, envelopes }, () => this.#driver.wake());
+    this.#proposal.propose({ version: versionToWrite(registry), envelopes }, () => this.#driver.wake());
   }
 
   get #mayHold(): boolean {
     const { registry } = this.#applier;
-    return isInForce("holds", registry) && registry.hasLeases && registry.expiry.mayHold;
+    return registry.hasLeases && registry.expiry.mayHold;
   }
 
   #decide(now: number, nowMs: number): Command | null {
@@ -147,25 +149,6 @@ export class Expiry {
     return this.#unchanged.evaluations >= parts;
   }
 
-  /** During an upgrade the state machine still decides, and needs a note of each trouble for that. */
-  #asVersion9(now: number, nowMs: number): Command | null {
-    const { registry } = this.#applier;
-    if (!this.#mayHold) return (registry.nextDeadline() ?? Infinity) <= now ? { kind: "expire" } : null;
-    const found = this.#evaluate(now, nowMs);
-    if (found === null) return null;
-    // Such an entry acts on all deadlines, so the others wait for the breaks too, but not for ever.
-    if (found.isAwaiting && found.ends.every(({ dueAt }) => now - dueAt < pause.msMax)) return null;
-    for (const cause of found.causesOfCluster())
-      this.#unnoted = withSpan(this.#unnoted, {
-        cause,
-        member: null,
-        namespace: null,
-        since: now,
-        lastAt: now,
-      });
-    return registry.expiry.isAnythingExpiring(now) || registry.expiry.hasBacklog ? { kind: "expire" } : null;
-  }
-
   #withoutNoted(spans: readonly TroubleSpan[]): readonly TroubleSpan[] {
     const { troubles } = this.#applier.registry.expiry;
     return spans.filter(
@@ -176,13 +159,7 @@ export class Expiry {
   #notes(nowMs: number, hasEntry: boolean): readonly Command[] {
     if (this.#unnoted.length === 0 || (nowMs < this.#nextNoteMs && !hasEntry)) return [];
     this.#nextNoteMs = nowMs + noteEveryMs;
-    const hasSpans = isInForce("leaderDecides", this.#applier.registry);
-    return this.#unnoted.map(({ cause, member, ...span }) => ({
-      kind: "noteTrouble",
-      cause,
-      member,
-      ...(hasSpans && { span }),
-    }));
+    return this.#unnoted.map(({ cause, member, ...span }) => ({ kind: "noteTrouble", cause, member, span }));
   }
 }
 

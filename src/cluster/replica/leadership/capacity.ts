@@ -17,7 +17,6 @@ import {
   type MemoryOfMember,
 } from "../../../api/diagnosis/capacity.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { isInForce } from "../../../state/common/versions.ts";
 import type { Applier } from "../driver/applier.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { MemoryReport } from "../ports.ts";
@@ -86,9 +85,8 @@ export class Capacity {
     this.#members.set(from, { report, level, atMs: this.#options.ports.clock.monotonicMs() });
   }
 
-  /** For the other members. Undefined while it is unknown, or some of them could not read it. */
+  /** For the other members. Undefined while it is unknown. */
   get report(): MemoryReport | undefined {
-    if (!isInForce("memoryReports", this.#applier.registry)) return undefined;
     return this.#members.get(this.#options.self.id)?.report;
   }
 

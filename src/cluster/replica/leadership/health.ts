@@ -8,8 +8,6 @@
 import type { DownReason } from "../../../api/diagnosis/member.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
-import { isInForce } from "../../../state/common/versions.ts";
-import type { Applier } from "../driver/applier.ts";
 import type { MemberReport, ServingReport } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { Capacity } from "./capacity.ts";
@@ -37,7 +35,6 @@ const slowChecks = 3;
 export class Health {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
-  readonly #applier: Applier;
   readonly #measurements: Measurements;
   readonly #diskSpace: DiskSpace;
   readonly #capacity: Capacity;
@@ -57,7 +54,6 @@ export class Health {
   constructor(
     options: ReplicaOptions,
     driver: RaftDriver,
-    applier: Applier,
     measurements: Measurements,
     diskSpace: DiskSpace,
     capacity: Capacity,
@@ -66,7 +62,6 @@ export class Health {
   ) {
     this.#options = options;
     this.#driver = driver;
-    this.#applier = applier;
     this.#measurements = measurements;
     this.#diskSpace = diskSpace;
     this.#capacity = capacity;
@@ -171,20 +166,16 @@ export class Health {
 
   /** The report of this member to the others. */
   report(): MemberReport {
-    const reportsHealth = isInForce("standingReports", this.#applier.registry);
-    const hasConnections = isInForce("connectionReports", this.#applier.registry);
     return {
       writeMs: this.#measurements.writeMs,
       isSpaceShort: this.#diskSpace.isShort,
       lagMs: this.#measurements.lagMs,
       checkpoints: this.#stateHashes.checkpoints,
       memory: this.#capacity.report,
-      serving: hasConnections ? this.localServing?.() : undefined,
-      peerTls: hasConnections ? this.#options.ports.peers.tlsReport?.() : undefined,
-      health: reportsHealth ? this.#selfCheck.health : undefined,
-      unreached: reportsHealth
-        ? this.#driver.core.membership.voters.filter((id) => !this.#reaches(id))
-        : undefined,
+      serving: this.localServing?.(),
+      peerTls: this.#options.ports.peers.tlsReport?.(),
+      health: this.#selfCheck.health,
+      unreached: this.#driver.core.membership.voters.filter((id) => !this.#reaches(id)),
       weaknesses: this.#weaknesses.own,
     };
   }

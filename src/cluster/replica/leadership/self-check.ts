@@ -94,12 +94,7 @@ export class SelfCheck {
     const isBusy = lagMs !== null && isExplainedByLag(this.#driver.staleMs, recentLagMs);
     const lagMsMax = isBusy ? Math.min(slowMs, lagMs / timesBetter) : slowMs;
     const isBetter = (report: MemberReport): boolean =>
-      isUp(report) && (report.writeMs ?? 0) <= slowMs && (report.lagMs ?? 0) <= lagMsMax;
+      report.health === "up" && (report.writeMs ?? 0) <= slowMs && (report.lagMs ?? 0) <= lagMsMax;
     return this.#others.values().some((all) => all.length === reportsJudged && all.every(isBetter));
   }
-}
-
-/** During an upgrade, members report only their readiness. */
-function isUp({ health, serving }: MemberReport): boolean {
-  return health === undefined ? serving?.isReady === true : health === "up";
 }

@@ -1,6 +1,5 @@
 /** Asks every member which clients it has seen. Each member knows only its own, and none of it is in the log. */
 
-import { isInForce } from "../../../state/common/versions.ts";
 import type { BootState, NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type {
@@ -20,7 +19,7 @@ export type ClientsByMember = ReadonlyMap<NodeId, ClientsReport | null>;
 
 export type LocalListeners = (query: ListenersQuery) => readonly SeenListener[];
 
-/** Null for a member that did not respond, has just restarted, or runs a release that does not report listeners. */
+/** Null for a member that did not respond, or has just restarted. */
 export type ListenersByMember = ReadonlyMap<NodeId, readonly SeenListener[] | null>;
 
 const budgetMs = 2_000;
@@ -31,7 +30,6 @@ const returnWithinMs = 15_000;
 interface Question<Report> {
   readonly request: PeerRequest;
   readonly own: Report | null;
-  mayAsk(id: NodeId): boolean;
   reportIn(response: PeerResponse): Report | null;
 }
 
@@ -59,23 +57,18 @@ export class ClusterClients {
     return this.areReturning ? null : this.localListeners(query);
   }
 
-  /** `mayAsk`: false while members of an earlier release may be left, which would refuse the request as malformed. */
-  collect(query: ClientsQuery, mayAsk: boolean, done: (found: ClientsByMember) => void): void {
+  collect(query: ClientsQuery, done: (found: ClientsByMember) => void): void {
     this.#askAll(done, {
       request: { kind: "clients", query },
       own: this.local(query),
-      mayAsk: () => mayAsk,
       reportIn: (response) => (response.kind === "clients" ? response : null),
     });
   }
 
   collectListeners(query: ListenersQuery, done: (found: ListenersByMember) => void): void {
-    const { peers } = this.#options.ports;
     this.#askAll(done, {
       request: { kind: "listeners", query },
       own: this.ownListeners(query),
-      mayAsk: (id) =>
-        isInForce("listenerReports", { commandVersion: peers.connection(id).commandVersion ?? 0 }),
       reportIn: (response) => (response.kind === "listeners" ? response.listeners : null),
     });
   }
@@ -92,12 +85,9 @@ export class ClusterClients {
       if (found.size > others.length) done(found);
     };
     add(self.id, question.own);
-    for (const id of others) {
-      if (!question.mayAsk(id)) add(id, null);
-      else
-        ports.peers.request(id, question.request, budgetMs, (outcome) =>
-          add(id, outcome.kind === "response" ? question.reportIn(outcome.response) : null),
-        );
-    }
+    for (const id of others)
+      ports.peers.request(id, question.request, budgetMs, (outcome) =>
+        add(id, outcome.kind === "response" ? question.reportIn(outcome.response) : null),
+      );
   }
 }

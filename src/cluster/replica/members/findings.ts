@@ -1,11 +1,11 @@
 /** Asks other members what they find wrong with themselves, for an operator who reaches only this member. */
 
 import type { NodeId } from "../../raft/types.ts";
-import { findingsProtocol, type Findings, type PeerNetwork } from "../ports.ts";
+import type { Findings, PeerNetwork } from "../ports.ts";
 
 export type LocalFindings = (probes: boolean, done: (findings: Findings) => void) => void;
 
-/** Null for a member that did not respond. A member of an earlier release is left out. */
+/** Null for a member that did not respond. */
 export type FindingsByMember = ReadonlyMap<NodeId, Findings | null>;
 
 /** Enough for probes that fail, and less than the command line waits. */
@@ -17,7 +17,7 @@ export function askForFindings(
   probes: boolean,
   done: (found: FindingsByMember) => void,
 ): void {
-  const asked = new Set(ids.filter((id) => (peers.connection(id).protocol ?? 0) >= findingsProtocol));
+  const asked = new Set(ids);
   const found = new Map<NodeId, Findings | null>();
   if (asked.size === 0) done(found);
   for (const id of asked)

@@ -4,7 +4,7 @@
  * A release may add commands that older members cannot apply. So the cluster has a version of its commands:
  * the highest version in its log. The leader raises it with an empty entry as soon as it is connected to all
  * members and all of them know a newer version. Until then commands of that version are refused. Afterwards
- * the transport refuses members that do not know it.
+ * the transport refuses members that do not know it. All members know `sharedVersion`, so that one needs no waiting.
  */
 
 import type { NodeId } from "../../raft/types.ts";
@@ -15,7 +15,7 @@ import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import { LeaderProposal } from "../writes/leader-proposal.ts";
 import type { Proposals } from "../writes/proposals.ts";
-import { commandVersion } from "../../../state/common/versions.ts";
+import { commandVersion, versionToWrite } from "../../../state/common/versions.ts";
 
 export class Upgrades {
   readonly #options: ReplicaOptions;
@@ -32,7 +32,7 @@ export class Upgrades {
 
   /** Why the command cannot be written yet, as the end of a sentence; null when it can. */
   obstacleTo(command: Command): string | null {
-    const { commandVersion: inForce } = this.#applier.registry;
+    const inForce = versionToWrite(this.#applier.registry);
     if (inForce === commandVersion) return null;
     const version = versionOf(command);
     if (version <= inForce) return null;
@@ -44,20 +44,14 @@ export class Upgrades {
     return "the last member was upgraded just now; try again";
   }
 
-  /** See `RegistryMember.oldestPeerProtocol`. */
-  get oldestPeerProtocol(): number {
-    const { self, ports } = this.#options;
-    const peers = this.#driver.core.membership.members.filter(({ id }) => id !== self.id);
-    return Math.min(...peers.map(({ id }) => ports.peers.connection(id).protocol ?? Infinity));
-  }
-
   /** Once a turn: raises the version on the leader. */
   tick(): void {
     const { registry } = this.#applier;
     if (registry.commandVersion >= this.#options.settings.commandVersion || !this.#proposal.isPossible)
       return;
     const { members } = this.#driver.core.membership;
-    const version = Math.min(...members.map(({ id }) => this.#knownBy(id) ?? 0));
+    const known = Math.min(...members.map(({ id }) => this.#knownBy(id) ?? 0));
+    const version = Math.max(known, versionToWrite(registry));
     if (version > registry.commandVersion) this.#proposal.propose({ version, envelopes: [] });
   }
 

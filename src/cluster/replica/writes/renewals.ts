@@ -16,7 +16,6 @@ import type { Renewal, RenewalResult } from "../registry-member.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { WriteResponse } from "./write-queue.ts";
 import type { Writes } from "./writes.ts";
-import { isInForce } from "../../../state/common/versions.ts";
 
 /** A renewal that has no response yet. It is sent together with others, but has its own deadline. */
 interface OpenRenewal extends InBag {
@@ -132,12 +131,7 @@ export class Renewals {
     const loadPercents = collected.map(({ open: { renewal } }) =>
       "lease" in renewal ? null : (renewal.loadPercent ?? null),
     );
-    return this.#canReportLoad && loadPercents.some((load) => load !== null) ? { loadPercents } : {};
-  }
-
-  /** Older members cannot read it, and a renewal must not wait for their upgrade. */
-  get #canReportLoad(): boolean {
-    return isInForce("loadInRenewals", this.#applier.registry);
+    return loadPercents.some((load) => load !== null) ? { loadPercents } : {};
   }
 
   #batchEnded(collected: readonly CollectedRenewal[], response: WriteResponse): void {
@@ -161,7 +155,7 @@ export class Renewals {
   #byName(renewal: Renewal | LeaseRenewal): Command {
     if ("lease" in renewal) return { kind: "renewLease", id: renewal.lease };
     const { key, incarnation, status, loadPercent } = renewal;
-    const load = this.#canReportLoad && loadPercent !== undefined ? { loadPercent } : {};
+    const load = loadPercent !== undefined ? { loadPercent } : {};
     return { kind: "renewOne", ...key, incarnation, status, ...load };
   }
 

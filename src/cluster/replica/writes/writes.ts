@@ -5,6 +5,7 @@
  * time left.
  */
 
+import { versionToWrite } from "../../../state/common/versions.ts";
 import { measureEnvelope } from "../../../state/machine/command-codec.ts";
 import { Bag } from "../../../base/lib/bag.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -114,7 +115,7 @@ export class Writes {
     const startedMs = ports.clock.monotonicMs();
     const { registry } = this.#applier;
     // First, because an invalid command may be nested too deep to be walked or encoded.
-    const fault = faultOf(command, registry.commandVersion);
+    const fault = faultOf(command, versionToWrite(registry));
     const origin = fault === null ? originFor(command, options.origin, registry) : undefined;
     const envelope = { command, member: self.id, at: ports.clock.wallMs(), idempotencyKey, by, origin };
     const measured = fault ?? measureEnvelope(envelope);
@@ -184,7 +185,7 @@ export class Writes {
       else this.#unknown(waiting, outcome.reason);
       if (this.#queue.length > 0) this.#driver.wake();
     };
-    const { commandVersion: version } = this.#applier.registry;
+    const version = versionToWrite(this.#applier.registry);
     const batch = { version, envelopes: writes.map((write) => write.envelope) };
     this.#batches.send(leader, batch, { deadlineMs: latestDeadline(writes), unanswered, decided }, nowMs);
   }

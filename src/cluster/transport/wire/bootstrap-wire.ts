@@ -24,10 +24,10 @@ export const promisePath = "/peer/bootstrap/promise";
 export const withPadding = "padded";
 export const paddingBytes = 16_384;
 
-/** With this in the query, an identity also has the seed and the standing. Releases before 1.4 would refuse those fields. */
+/** A member of 1.4.0 sends the seed and the standing of its identity only with this in the query. */
 export const withRestore = "restore";
 
-export function encodeIdentity(identity: BootstrapIdentity, isWithRestore = false): Buffer {
+export function encodeIdentity(identity: BootstrapIdentity): Buffer {
   const { membership, seed = null, standing = null } = identity;
   return encode([
     identity.memberId,
@@ -38,7 +38,8 @@ export function encodeIdentity(identity: BootstrapIdentity, isWithRestore = fals
     identity.promisedClusterId,
     membership === null ? null : membershipToArray(membership),
     identity.membershipIndex,
-    ...(isWithRestore ? [seed && seedToArray(seed), standing && standingToArray(standing)] : []),
+    seed && seedToArray(seed),
+    standing && standingToArray(standing),
   ]);
 }
 
@@ -52,10 +53,8 @@ export function readIdentity(bytes: Buffer): BootstrapIdentity {
     promisedClusterId: fields.textOrNull(),
     membership: fields.nestedOrNull("membership", readMembership),
     membershipIndex: fields.integer(0),
-    ...(fields.hasMore() && {
-      seed: fields.nestedOrNull("seed", readSeed),
-      standing: fields.nestedOrNull("standing", readStanding),
-    }),
+    seed: fields.nestedOrNull("seed", readSeed),
+    standing: fields.nestedOrNull("standing", readStanding),
   }));
 }
 

@@ -27,12 +27,6 @@ import { decodeFrames, encodeFrame } from "./frames.ts";
 const healthToWire = { up: "well", unknown: "unsure", down: "troubled" } as const;
 const healthFromWire = { well: "up", unsure: "unknown", troubled: "down" } as const;
 
-/** The first version of the protocol whose responses have weaknesses. */
-const weaknessesProtocol = 4;
-/** The first version whose lists of consumers mark the Node client. */
-const nodeClientProtocol = 4;
-/** The first version whose reports say whether new connections queue up. */
-const backlogProtocol = 5;
 /** The first version whose findings have a hash of the secrets in the token file. */
 const secretsProtocol = 6;
 
@@ -86,7 +80,7 @@ function requestFields(request: PeerRequest): readonly unknown[] {
     case "findings":
       return [request.probes];
     case "report":
-      return [reportFields(request.report, 1)];
+      return [reportFields(request.report)];
   }
 }
 
@@ -142,7 +136,6 @@ function responseFields(response: PeerResponse, protocol: number): readonly unkn
     case "committed":
       return [response.term, response.index, response.results.map(resultToArray)];
     case "rejected":
-      // Older members read the list only where it is needed.
       return [response.reason, response.leader, ...(response.silent === undefined ? [] : [response.silent])];
     case "unknown":
       return [];
@@ -151,20 +144,18 @@ function responseFields(response: PeerResponse, protocol: number): readonly unkn
     case "clusterStatus": {
       const { members, weaknesses } = response;
       const views = members.map(viewFields);
-      return weaknesses !== undefined && protocol >= weaknessesProtocol
-        ? [views, weaknesses.map(weaknessFields)]
-        : [views];
+      return weaknesses !== undefined ? [views, weaknesses.map(weaknessFields)] : [views];
     }
     case "watches":
       return [response.reached];
     case "clients":
-      return clientsFields(response, protocol);
+      return clientsFields(response);
     case "listeners":
       return [response.listeners?.map(listenerFields) ?? null];
     case "findings":
       return findingsFields(response, protocol);
     case "report":
-      return [reportFields(response.report, protocol)];
+      return [reportFields(response.report)];
   }
 }
 
@@ -233,16 +224,12 @@ const rejectReasons = Object.keys({
   malformed: true,
 } satisfies Record<PeerRejectReason, true>) as PeerRejectReason[];
 
-function clientsFields(
-  { clients, security, pollers, credentials }: ClientsReport,
-  protocolVersion: number,
-): readonly unknown[] {
+function clientsFields({ clients, security, pollers, credentials }: ClientsReport): readonly unknown[] {
   const listed = clients.map((client) => {
     const { protocol, address, token, idleMs, isSubscribed, isByName, isEncrypted, isNodeClient } = client;
     const fields = [protocol, address, token, idleMs, isSubscribed, isByName];
     if (security === null || isEncrypted === null) return fields;
-    const isMarked = isNodeClient === true && protocolVersion >= nodeClientProtocol;
-    return isMarked ? [...fields, isEncrypted, true] : [...fields, isEncrypted];
+    return isNodeClient === true ? [...fields, isEncrypted, true] : [...fields, isEncrypted];
   });
   if (security === null) return [listed];
   const fields = [listed, security.completeMs, security.tlsOptional, security.hasTokens];
@@ -424,21 +411,20 @@ function readSetup(fields: FieldReader): Findings["setup"] {
   };
 }
 
-function reportFields(report: MemberReport, protocol: number): readonly unknown[] {
+function reportFields(report: MemberReport): readonly unknown[] {
   const { writeMs, isSpaceShort, lagMs, checkpoints, memory, serving, peerTls } = report;
   const { health, unreached, weaknesses } = report;
   const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
-  const backlog = serving?.hasBacklog === undefined || protocol < backlogProtocol ? [] : [serving.hasBacklog];
+  const backlog = serving?.hasBacklog === undefined ? [] : [serving.hasBacklog];
   const optional = [
     memory === undefined ? null : [memory.kind, memory.usedBytes, memory.limitBytes, memory.stateBytes],
     serving === undefined ? null : [serving.isReady, serving.uptimeMs, serving.subscriptions, ...backlog],
     peerTls === undefined ? null : [peerTls.mode, peerTls.reached],
     health === undefined ? null : [healthToWire[health]],
     unreached === undefined ? null : [unreached],
-    weaknesses === undefined || protocol < weaknessesProtocol ? null : [weaknesses.map(weaknessFields)],
+    weaknesses === undefined ? null : [weaknesses.map(weaknessFields)],
   ];
-  // Older members refuse a field that they do not know, even a null.
-  return [...fields, ...optional.slice(0, optional.findLastIndex((part) => part !== null) + 1)];
+  return [...fields, ...optional];
 }
 
 function readReport(fields: FieldReader): MemberReport {

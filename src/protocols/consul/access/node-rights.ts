@@ -18,7 +18,6 @@ import {
   isOnOwnRecords,
   serviceResource,
 } from "../../../serving/access/rights.ts";
-import { isInForce } from "../../../state/common/versions.ts";
 import { hasAgentReach } from "../../../state/registry/agents.ts";
 import { isProbe, reaches, type CheckDefinition, type Reach } from "../../../state/registry/checks.ts";
 import { isNode, nodesPlace, type Instance } from "../../../state/registry/model.ts";
@@ -28,9 +27,9 @@ import { agentNode, nodeRecord, othersOn } from "../services/lookup.ts";
 import { hostOfNode } from "../translation/service-definitions.ts";
 
 /** The services that the token may write. Undefined where nothing is recorded, and any token may take the check over. */
-export function reachOf({ name, rights, view }: Caller): Reach | undefined {
+export function reachOf({ name, rights }: Caller): Reach | undefined {
   const isNobody = (name ?? anonymousName) === anonymousName && rights.may("write", allServices);
-  if (isNobody || !isInForce("checksWithReach", view)) return undefined;
+  if (isNobody) return undefined;
   if (isMonitor(rights)) return [{ namespace: null, prefix: "" }];
   return rights.grants
     .filter((grant) => grant.right === "write" && grant.on === "services" && !isOnOwnRecords(grant))

@@ -1,7 +1,7 @@
 /** The writes of Consul's agent API: the services and checks of the caller's machine, and maintenance mode. */
 
 import { z } from "zod";
-import { checksOf, reportCheck } from "../../../serving/legacy/any-version.ts";
+import { reportCheck } from "../../../serving/writes/check-reports.ts";
 import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { text, type HttpResponse } from "../../../serving/listeners/http/response.ts";
@@ -11,7 +11,6 @@ import { registryLimits } from "../../../state/registry/limits.ts";
 import { isNode, type Instance } from "../../../state/registry/model.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { invalidArgument, preview } from "../../../serving/input/invalid.ts";
-import { isInForce } from "../../../state/common/versions.ts";
 import { overrideStatusOf } from "../../common/services.ts";
 import { hasFlag, inNamespace, type ConsulCall } from "../call.ts";
 import { checkOf, serviceChecks } from "../translation/check-definitions.ts";
@@ -141,7 +140,7 @@ export async function updateCheck(call: ConsulCall): Promise<HttpResponse> {
 async function report(call: ConsulCall, status: CheckStatus, output: string): Promise<HttpResponse> {
   await updateNode(call, call.machine, async () => {
     const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "", findAlsoRemoved);
-    const { definition } = checksOf(instance).find((check) => check.definition.id === id) ?? {};
+    const { definition } = instance.checks.find((check) => check.definition.id === id) ?? {};
     if (definition !== undefined && isProbe(definition))
       throw new RollcallError("unavailable", `CheckID ${preview(id)} does not have associated TTL`);
     if (definition !== undefined && isNode(instance))
@@ -179,7 +178,7 @@ export async function setNodeMaintenance(request: ConsulCall): Promise<HttpRespo
 
 /**
  * Maintenance mode is a drain: it outlasts heartbeats and registrations, and ends with a deregistration. Before the
- * rule `lastingDrains` it is an operator's override.
+ * rule `lastingDrains` it was stored as an operator's override.
  */
 async function maintain(
   caller: Caller,
@@ -190,14 +189,10 @@ async function maintain(
   const key = keyOf(instance);
   const noReason = `Maintenance mode is enabled for this ${isNode(key) ? "node" : "service"}, but no reason was provided. This is a default message.`;
   const reason = shorten(registryLimits.reasonChars, given || noReason);
-  const hasDrains = isInForce("lastingDrains", caller.view);
-  if (hasDrains) {
-    const drain = { changes: { drained: isEnabled }, ...(isEnabled && { reason }) };
-    await caller.write({ kind: "patch", ...key, ...drain, incarnation: null, ifRevision: null });
-  }
-  const isOverridden = caller.view.instance(key)?.override?.status === "draining";
-  if (!hasDrains || (isOverridden && !isEnabled))
-    await overrideStatusOf({ caller }, key, isEnabled ? "draining" : null, reason);
+  const drain = { changes: { drained: isEnabled }, ...(isEnabled && { reason }) };
+  await caller.write({ kind: "patch", ...key, ...drain, incarnation: null, ifRevision: null });
+  if (!isEnabled && caller.view.instance(key)?.override?.status === "draining")
+    await overrideStatusOf({ caller }, key, null, reason);
 }
 
 function enableIn({ query }: ConsulCall): boolean {

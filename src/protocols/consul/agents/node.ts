@@ -1,15 +1,13 @@
 /** An agent claims its node, and says when it stops. */
 
 import { isDeepStrictEqual } from "node:util";
-import { aliveCheckId, failsOverMark, givenMetadata } from "../../../base/lib/reserved.ts";
+import { aliveCheckId, failsOverMark, givenMetadata, consulServiceMark } from "../../../base/lib/reserved.ts";
 import { agentMarks, agentTtlMs, type Inventory } from "../../../base/lib/agent-protocol.ts";
 import { anonymousName } from "../../../base/lib/anonymous.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
-import { marks } from "../../../serving/legacy/untyped-checks.ts";
 import { body } from "../../../serving/listeners/http/body.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { serviceResource } from "../../../serving/access/rights.ts";
-import { isInForce } from "../../../state/common/versions.ts";
 import {
   agentReach,
   aliveCheckOf,
@@ -51,8 +49,6 @@ export async function claim(call: ConsulCall): Promise<HttpResponse> {
   caller.must("write", serviceResource(nodesPlace));
   const given = await claimBody.read(call.exchange, call.bodyLimits);
   await caller.read({ consistency: "linearizable" });
-  if (!isInForce("agents", caller.view))
-    throw new RollcallError("unavailable", "Agents can join when all members are upgraded.");
   const Refusal = await updateNode(call, asked, () => {
     const name = directory.spelling(asked) ?? asked;
     const present = nodeRecord(call, name);
@@ -143,7 +139,7 @@ function isCurrent(present: Instance, wanted: Described): boolean {
   const shown = ({ declared, facts: { definitions: _, ...facts } }: Described) => [
     facts,
     declared.host,
-    new Map(declared.metadata.filter(([key]) => key !== marks.service)),
+    new Map(declared.metadata.filter(([key]) => key !== consulServiceMark)),
   ];
   const alive = aliveCheckOf(present);
   return (

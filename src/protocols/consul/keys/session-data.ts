@@ -2,7 +2,6 @@
 
 import { z } from "zod";
 import { aliveCheckId } from "../../../base/lib/reserved.ts";
-import { checksOf } from "../../../serving/legacy/any-version.ts";
 import { isStandIn } from "../../../state/keyspace/ended-sessions.ts";
 import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
 import { hasLivingAgent } from "../../../state/registry/agents.ts";
@@ -13,7 +12,7 @@ import { Directory } from "../services/directory.ts";
 import { factsOf } from "../translation/facts.ts";
 import { durationMs } from "../go-formats/values.ts";
 import { nodeRecord } from "../services/lookup.ts";
-import { parseStored } from "../../../serving/input/json.ts";
+import { parseStored } from "../../../base/lib/parse-stored.ts";
 
 const storedData = z.object({
   name: z.string().default(""),
@@ -67,9 +66,7 @@ export function failingCheck(caller: Caller, session: SessionData): string | nul
         .find("check", namespace, node, id)
         .filter((one) => caller.rights.sees(serviceResource(one))),
     ].filter((one) => holder === undefined || holder === holderOf(one));
-    const results = owners.flatMap((owner) =>
-      checksOf(owner).filter(({ definition }) => definition.id === id),
-    );
+    const results = owners.flatMap((owner) => owner.checks.filter(({ definition }) => definition.id === id));
     if (results.length === 0) return `Missing check '${id}' registration`;
     if (results.some(({ result }) => result.status === "critical") || owners.some(mustPassOn))
       return `Check '${id}' is in critical state`;

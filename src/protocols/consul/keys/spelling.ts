@@ -11,9 +11,6 @@ import { keyRoots, prefixRange, type Key, type KeyRange } from "../../../state/k
 import { hasFlag, type ConsulCall } from "../call.ts";
 import { nameBytes } from "./entry.ts";
 
-/** Members that speak an earlier version of the peer protocol take every path as it is written. */
-const singleSlashesProtocol = 4;
-
 /** Names are bytes, without the root. */
 export interface MeantKey {
   readonly name: string;
@@ -41,18 +38,18 @@ function keepsSlashes(call: ConsulCall, written: string, single: string): boolea
   const has = (range: KeyRange): boolean => Boolean(caller.view.keys(range, { limit: 1 })?.count);
   if (has(rangeOf(call, written))) return true;
   if (has(rangeOf(call, single))) return false;
-  // Neither is stored. The written spelling stays where older members or the token's grant use it.
+  // Neither is stored. The written spelling stays where the token's grant uses it.
   const isGranted = (name: string): boolean => caller.rights.sees(keyResource(keyRoots.consul + name)!);
-  return hasOlderMember(caller) || (isGranted(written) && !isGranted(single));
+  return isGranted(written) && !isGranted(single);
 }
 
 /**
  * The key for `acquire` and `release`. A session stays with the key that it holds, because the meaning of a path can change
- * meanwhile. An older member sees only the written key, so a new lock must be there.
+ * meanwhile.
  */
 export function keyOfLock(call: ConsulCall, session: string): MeantKey {
   const { caller } = call;
-  const key = hasOlderMember(caller) ? asWritten(writtenName(call)) : meantKey(call);
+  const key = meantKey(call);
   const isHeld = (name: string): boolean => storedKey(caller, name)?.lease === keyRoots.consul + session;
   const held = [key.name, ...otherSpellings(caller, key).names].find(isHeld);
   return held === undefined || held === key.name ? key : { name: held };
@@ -87,10 +84,6 @@ export function otherSpellings(
   }
   names.delete(name);
   return { names: [...names], emptyRanges };
-}
-
-function hasOlderMember({ member }: Caller): boolean {
-  return member.oldestPeerProtocol() < singleSlashesProtocol;
 }
 
 /** The key with this name, or for a list, all keys that begin with it. */

@@ -3,7 +3,6 @@
  * registry's events when it is asked, so no request scans the registry, and nothing runs while entries are applied.
  */
 
-import { checksOf } from "../../../serving/legacy/any-version.ts";
 import { isCopy } from "../../../base/lib/link-marks.ts";
 import { MultiMap } from "../../../base/lib/multi-map.ts";
 import { joinNames } from "../../../base/lib/names.ts";
@@ -132,7 +131,7 @@ export class Directory {
 }
 
 function goodChecks(instance: Instance): string[] {
-  return checksOf(instance).flatMap(({ definition, result }) =>
+  return instance.checks.flatMap(({ definition, result }) =>
     result.status === "critical" ? [] : definition.id,
   );
 }
@@ -143,7 +142,7 @@ function nameOfNode(node: string): string {
 
 function namesOf(instance: Instance): string[] {
   const { id, node } = factsOf(instance);
-  const checks = checksOf(instance).map(({ definition }) => definition.id);
+  const checks = instance.checks.map(({ definition }) => definition.id);
   const on = (place: string, checkIds: readonly string[]): string[] => [
     ...(isNode(instance) ? [] : [joinNames("service", instance.namespace, place, id)]),
     ...checkIds.map((check) => joinNames("check", instance.namespace, place, check)),

@@ -1,9 +1,7 @@
 /** Writes services and nodes with their checks, for the agent's API and for the catalog's. */
 
-import { permanentMark } from "../../../base/lib/reserved.ts";
+import { permanentMark, consulServiceMark } from "../../../base/lib/reserved.ts";
 import type { Caller } from "../../../serving/contract.ts";
-import { checksOf } from "../../../serving/legacy/any-version.ts";
-import { marks } from "../../../serving/legacy/untyped-checks.ts";
 import { isCopy } from "../../../base/lib/link-marks.ts";
 import { restOfWriteInTurns } from "../../../serving/overload/long-work.ts";
 import {
@@ -202,9 +200,7 @@ async function put(
   const reach = isNode(key) ? reachOf(caller) : undefined;
   const given = new Map(changes.checks.map((check) => [check.definition.id, withReach(check, reach)]));
   const stays = (id: string): boolean => id !== serviceCheckId && !given.has(id) && !changes.isRemoved?.(id);
-  const last = new Map(
-    (present === null ? [] : checksOf(present)).map((check) => [check.definition.id, check]),
-  );
+  const last = new Map(present?.checks.map((check) => [check.definition.id, check]));
   // The registry keeps results by itself, but not for a service that gets another name.
   const withResult = ({ definition, initial }: DeclaredCheck): DeclaredCheck => {
     const before = last.get(definition.id);
@@ -226,9 +222,9 @@ async function put(
   ];
 
   const metadata = new Map(declared.metadata);
-  for (const mark of [permanentMark[0], marks.check, marks.results]) metadata.delete(mark);
+  metadata.delete(permanentMark[0]);
   const stored = { ...facts, definitions: definitions.length > 0 ? definitions : undefined };
-  metadata.set(marks.service, JSON.stringify(stored satisfies Facts));
+  metadata.set(consulServiceMark, JSON.stringify(stored satisfies Facts));
   // Before the rule `lastingDrains`, a drain is the declared status.
   const hasOldDrain = present?.declared.status === "draining" && factsOf(present).maintenance === undefined;
   const status = hasOldDrain || facts.maintenance !== undefined ? "draining" : "up";

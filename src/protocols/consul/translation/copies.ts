@@ -1,15 +1,14 @@
 /** The gateway's translations as links use them: from Consul's JSON to an instance with its mark, and back. */
 
+import { consulMark } from "../../../base/lib/reserved.ts";
 import { z } from "zod";
 import { linkMarks } from "../../../base/lib/link-marks.ts";
 import { parseWith } from "../../../serving/input/json.ts";
-import { marks } from "../../../serving/legacy/untyped-checks.ts";
 import type { Declaration } from "../../../state/registry/model.ts";
 import { copiedOf, ownFactsOf, serviceAddressesOf, storedCopy, type Copied } from "./facts.ts";
 import { definitionJson, withRepeats } from "./instances.ts";
 import { serviceShape } from "./definition-schemas.ts";
 import { describeService, hasLabels, hostOfNode } from "./service-definitions.ts";
-import { withoutScaledMark } from "../../common/split-weights.ts";
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -41,13 +40,13 @@ export function fromConsul(
     weight,
     tags,
     zone: zone ?? undefined,
-    metadata: { ...withoutScaledMark(given.Meta), ...markFor(copied) },
+    metadata: { ...given.Meta, ...markFor(copied) },
   };
 }
 
 /** What a copy needs besides the plain fields of this instance of Rollcall. Empty if it needs nothing. */
 export function copyMarkOf(instance: Linked, isWarning: boolean): Metadata {
-  if (!Object.hasOwn(instance.metadata, marks.consul)) return isWarning ? markFor({ isWarning }) : {};
+  if (!Object.hasOwn(instance.metadata, consulMark)) return isWarning ? markFor({ isWarning }) : {};
   const declared = declaredOf(instance);
   const facts = ownFactsOf({ declared });
   const shown = definitionJson(declared, facts ?? {}, serviceAddressesOf({ declared }), !facts?.isExternal);

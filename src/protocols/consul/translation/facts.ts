@@ -3,12 +3,12 @@
  * the metadata of the instance. Any client of the HTTP API can write there too, so they are validated when read.
  */
 
+import { consulMark, consulServiceMark, markOf } from "../../../base/lib/reserved.ts";
 import { z } from "zod";
-import { markOf, marks, readUntyped } from "../../../serving/legacy/untyped-checks.ts";
 import { cachedPerInstance } from "../../../base/lib/instance-cache.ts";
 import { linkMarks } from "../../../base/lib/link-marks.ts";
 import type { Declaration, Instance } from "../../../state/registry/model.ts";
-import { parseStored } from "../../../serving/input/json.ts";
+import { parseStored } from "../../../base/lib/parse-stored.ts";
 
 export const storedProxy = z.object({
   DestinationServiceName: z.string(),
@@ -125,7 +125,7 @@ export function originalOf(instance: Instance): Copied {
 
 /** Whether the instance was registered through Consul's API. */
 export function isOfConsul({ declared }: Instance): boolean {
-  return markOf(declared, marks.consul) !== undefined;
+  return markOf(declared, consulMark) !== undefined;
 }
 
 export const factsOf = cachedPerInstance(readFacts);
@@ -139,7 +139,7 @@ function readFacts(instance: Instance): Facts {
   if (stored !== undefined) return stored;
   // The first release stored no facts, and wrote the machine behind ambiguous ids.
   const plain = id.replace(/@[^@]+$/, "");
-  const node = instance.node ?? readUntyped(instance).node ?? declared.host;
+  const node = instance.node ?? declared.host;
   return { id: isAmbiguous(plain, service, declared.port) ? plain : id, node };
 }
 
@@ -158,15 +158,15 @@ interface Marked {
 }
 
 export function ownFactsOf(instance: Marked): Facts | undefined {
-  return readMark(instance, marks.service, storedFacts);
+  return readMark(instance, consulServiceMark, storedFacts);
 }
 
 export function serviceAddressesOf(service: Marked): z.output<typeof serviceAddresses> {
-  return readMark(service, marks.consul, serviceAddresses) ?? {};
+  return readMark(service, consulMark, serviceAddresses) ?? {};
 }
 
 export function nodeAddressesOf(node: Marked): z.output<typeof nodeAddresses> {
-  return readMark(node, marks.consul, nodeAddresses) ?? {};
+  return readMark(node, consulMark, nodeAddresses) ?? {};
 }
 
 function readMark<Value>({ declared }: Marked, mark: string, schema: z.ZodType<Value>): Value | undefined {

@@ -2,7 +2,6 @@
 
 import { isIP } from "node:net";
 import { aliveCheckId, givenMetadata } from "../../../base/lib/reserved.ts";
-import { checksOf } from "../../../serving/legacy/any-version.ts";
 import { isCopy } from "../../../base/lib/link-marks.ts";
 import { isAliveCheck } from "../../../state/registry/agents.ts";
 import { isProbe, serviceCheckId, type Check, type CheckStatus } from "../../../state/registry/checks.ts";
@@ -244,7 +243,7 @@ export function checksJson(instance: Instance): CheckJson[] {
     CreateIndex: instance.incarnation,
     ModifyIndex: instance.revision,
   };
-  const shown = checksOf(instance).map((check) => ({ ...common, ...checkJson(instance, check) }));
+  const shown = instance.checks.map((check) => ({ ...common, ...checkJson(instance, check) }));
   // The checks of the node are listed beside these.
   const alone = instance.inherited === null ? instance : { ...instance, inherited: null };
   if (statusOf(alone) === "draining") {

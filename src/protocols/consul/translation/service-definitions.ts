@@ -1,7 +1,6 @@
 /** Translates Consul's definitions of services and nodes to declarations, and to the facts that only Consul has. */
 
-import { isReserved } from "../../../base/lib/reserved.ts";
-import { marks } from "../../../serving/legacy/untyped-checks.ts";
+import { isReserved, consulMark } from "../../../base/lib/reserved.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { parseHostAndPort } from "../../../base/lib/host-and-port.ts";
 import type { Reach } from "../../../state/registry/checks.ts";
@@ -15,7 +14,7 @@ import { isWildcardAddress, meantWeights } from "./definition-fields.ts";
 import type { ServiceFields } from "./definition-schemas.ts";
 import { factsOf, storedProxy, type Facts } from "./facts.ts";
 import { isZero } from "../go-formats/values.ts";
-import { unscaled, weightToStore, withoutScaledMark } from "../../common/split-weights.ts";
+import { weightToStore } from "../../common/split-weights.ts";
 
 export interface Described {
   readonly declared: Declaration;
@@ -34,18 +33,11 @@ export function describeService(
   const host = hostIn(Address) ?? nodeHost;
   const tags = [...new Set(Tags)].filter((tag) => tag !== "");
   const { Passing: weight, Warning: warningWeight } = meantWeights(
-    unscaled(Weights?.Passing ?? 0, given.Meta, 0),
-    unscaled(Weights?.Warning ?? 0, given.Meta, 1),
+    Weights?.Passing ?? 0,
+    Weights?.Warning ?? 0,
   );
   return {
-    declared: declare({
-      ...given,
-      Meta: withoutScaledMark(given.Meta),
-      host,
-      port: given.Port,
-      tags,
-      weight,
-    }),
+    declared: declare({ ...given, host, port: given.Port, tags, weight }),
     facts: {
       ...identity,
       ...(Address === "" ? { isAtNode: true } : Address !== host && { address: Address }),
@@ -150,7 +142,7 @@ function declare(given: Labels & Pick<Declaration, "host" | "port" | "tags" | "w
   const reserved = Object.keys(Meta).find(isReserved);
   if (reserved !== undefined)
     throw invalidArgument([{ pointer: `/Meta/${reserved}`, detail: "has the reserved prefix rollcall." }]);
-  const metadata = { ...Meta, [marks.consul]: JSON.stringify(TaggedAddresses ?? {}) };
+  const metadata = { ...Meta, [consulMark]: JSON.stringify(TaggedAddresses ?? {}) };
   const zone = Locality?.Zone || undefined;
   const { ttlMsMax: ttlMs } = registryLimits;
   return toDeclaration(parseWith(registration, { host, port, tags, weight, zone, metadata, ttlMs }));

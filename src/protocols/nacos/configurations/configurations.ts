@@ -22,7 +22,6 @@ import type { KeyspaceView } from "../../../state/keyspace/view.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { authorInWords } from "../../../base/lib/person.ts";
 import type { Resource } from "../../../serving/access/rights.ts";
-import { isInForce } from "../../../state/common/versions.ts";
 import { filterInSteps } from "../../../base/lib/steps.ts";
 import { inTurns } from "../../../serving/overload/long-work.ts";
 import { changeKeys, type Decision, type Writer } from "../change-keys.ts";
@@ -34,7 +33,6 @@ import {
   noDetails,
   type Configuration,
   type Details,
-  type Stored,
   type Version,
 } from "./stored-configuration.ts";
 
@@ -199,7 +197,7 @@ export async function remove(
       const operations: Operation[] = [{ kind: "delete", name: configurationKeyName(name) }];
       if (present === null) return { operations, result: true };
       const deleted = { by: authorOf(writer), at: Date.now() };
-      const value = encode(writer, { ...versionOf(present), deleted, earlier: [...present.earlier] });
+      const value = encodeConfiguration({ ...versionOf(present), deleted, earlier: [...present.earlier] });
       if (value.length <= keyspaceLimits.keyValueBytes)
         operations.push({ kind: "put", name: deletedKeyName(name), value, lease: "" });
       return { operations, result: true };
@@ -248,7 +246,7 @@ function supersede(writer: Writer, name: ConfigurationName, fields: Fields): rea
   const present = findConfiguration(view, name);
   const last = present ?? findDeleted(view, name);
   const earlier = last === null ? [] : [versionOf(last), ...last.earlier];
-  const value = encode(writer, { ...fields, by: authorOf(writer), isFirst: present === null, earlier });
+  const value = encodeConfiguration({ ...fields, by: authorOf(writer), isFirst: present === null, earlier });
   if (value.length > keyspaceLimits.keyValueBytes)
     throw new RollcallError(
       "too_large",
@@ -262,10 +260,6 @@ function supersede(writer: Writer, name: ConfigurationName, fields: Fields): rea
 
 function authorOf({ caller }: Writer): string | null {
   return authorInWords(caller.name, caller.token?.login?.person);
-}
-
-function encode({ caller }: Writer, configuration: Stored): Buffer {
-  return encodeConfiguration(configuration, isInForce("unescapedConfigurations", caller.view));
 }
 
 function versionOf({ md5: _md5, earlier: _earlier, ...version }: Configuration): Version {

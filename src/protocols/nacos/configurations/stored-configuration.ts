@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { z } from "zod";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import type { Key } from "../../../state/keyspace/model.ts";
-import { parseStored } from "../../../serving/input/json.ts";
+import { parseStored } from "../../../base/lib/parse-stored.ts";
 
 /** Fields for people and searches. Clients never receive them. */
 const details = z.object({
@@ -86,10 +86,10 @@ export function decodeConfiguration({ value, modifiedAt, modRevision }: Key): Co
 const keptMax = { versions: 20, characters: 400_000 };
 
 /**
- * The value is one line of JSON, with as much history as fits. If escapes make even the content alone too large, and
- * `mayBeRaw`, the content follows that line unescaped. The result may still exceed the limit of a key.
+ * The value is one line of JSON, with as much history as fits. If escapes make even the content alone too large,
+ * the content follows that line unescaped. The result may still exceed the limit of a key.
  */
-export function encodeConfiguration(configuration: Stored, mayBeRaw: boolean): Buffer {
+export function encodeConfiguration(configuration: Stored): Buffer {
   let characters = configuration.content.length;
   const earlier = configuration.earlier.slice(0, keptMax.versions).filter(({ content }) => {
     characters += content.length;
@@ -99,7 +99,6 @@ export function encodeConfiguration(configuration: Stored, mayBeRaw: boolean): B
     const value = Buffer.from(JSON.stringify({ ...configuration, earlier }, withoutEmptyDetails));
     if (value.length <= keyspaceLimits.keyValueBytes) return value;
     if (earlier.pop() !== undefined) continue;
-    if (!mayBeRaw) return value;
     const fields = JSON.stringify({ ...configuration, content: "", earlier }, withoutEmptyDetails);
     return Buffer.from(`${fields}\n${configuration.content}`);
   }

@@ -14,7 +14,6 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { isInForce } from "../../../state/common/versions.ts";
 import type { Declaration, Instance, InstanceKey } from "../../../state/registry/model.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import type { Departure, PresentInstance } from "../../../serving/writes/presence.ts";
@@ -86,7 +85,7 @@ export class ProvidedAddress {
     const handsOver =
       sharingOf(present) !== "alone" && (await announceLeaving(caller, this.key, incarnation));
     const which = { incarnation, ...(departure !== null && { isDisconnect: true as const }) };
-    if (departure === "broken" && isInForce("holds", caller.view))
+    if (departure === "broken")
       return deregister(caller, this.key, { ...which, afterMs: handsOver ? handOverMs : breakMs });
     if (handsOver) await sleep(handOverMs);
     await deregister(caller, this.key, which);

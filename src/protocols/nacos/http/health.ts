@@ -1,13 +1,11 @@
 /** The health checker of a cluster of instances, and health that is set by hand where the checker is `NONE`. */
 
 import { z } from "zod";
-import { RollcallError } from "../../../base/lib/errors.ts";
 import { filterInSteps } from "../../../base/lib/steps.ts";
-import { parseStored } from "../../../serving/input/json.ts";
+import { parseStored } from "../../../base/lib/parse-stored.ts";
 import type { HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { inTurns } from "../../../serving/overload/long-work.ts";
 import { serviceResource } from "../../../serving/access/rights.ts";
-import { isInForce } from "../../../state/common/versions.ts";
 import { failure, placeIn, success, type NacosCall } from "./call.ts";
 import { addressIn, keyAt, metadataIn } from "./instances.ts";
 import { changeRecord, metadataCharsMax } from "./services.ts";
@@ -38,9 +36,6 @@ export async function updateCluster(call: NacosCall): Promise<HttpResponse> {
   const { namespace, service } = registryPlace(placeIn(call));
   caller.must("check", serviceResource({ namespace, service }));
   const [name, settings] = [parameters.required("clusterName"), settingsIn(parameters)];
-  // Older members would give the instances their TCP check again.
-  if (!isInForce("probeDetails", caller.view))
-    throw new RollcallError("unavailable", "Cluster settings can be changed when all members are upgraded.");
   const response = await changeRecord(call, (record) => {
     const clusters = [
       ...(record.clusters ?? []).filter(([other]) => other !== name),

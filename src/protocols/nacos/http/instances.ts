@@ -31,7 +31,6 @@ import * as registrations from "../naming/registrations.ts";
 import { currentList, infoForHttp, withLongHosts } from "../naming/service-info.ts";
 import { serviceExists } from "../naming/services.ts";
 import { UdpPushes } from "./udp-pushes.ts";
-import { withoutScaledMark } from "../../common/split-weights.ts";
 
 /** A JSON object, or `a=b,c=d`. Undefined if the parameter is missing. */
 export function metadataIn(parameters: Parameters): Record<string, string> | undefined {
@@ -96,7 +95,7 @@ export async function replaceUpdate(call: NacosCall): Promise<HttpResponse> {
   const updateFor = (present: Instance | null): Update => ({
     weight: meantWeight(withStoredWeight(call.caller.view, present, given)),
     enabled: given.enabled ?? true,
-    metadata: withoutScaledMark(given.metadata ?? {}),
+    metadata: given.metadata ?? {},
   });
   const key = keyAt(place, given);
   const endsDrain = given.enabled === true;
@@ -125,7 +124,7 @@ export async function patchUpdate(call: NacosCall): Promise<HttpResponse> {
           ? earlier.weight
           : meantWeight(withStoredWeight(call.caller.view, present, { weight, metadata })),
       enabled: enabled ?? earlier.enabled,
-      metadata: withoutScaledMark(metadata ?? earlier.metadata),
+      metadata: metadata ?? earlier.metadata,
     }),
     { endsDrain: enabled === true },
   );
@@ -155,7 +154,7 @@ async function updateMetadata(
   const { parameters, caller } = call;
   const place = placeIn(call);
   parameters.required("metadata");
-  const given = withoutScaledMark(metadataIn(parameters) ?? {});
+  const given = metadataIn(parameters) ?? {};
   const { instances } = parseWith(addresses, {
     instances: parseForeignJson(parameters.text("instances") || "[]"),
   });

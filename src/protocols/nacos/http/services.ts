@@ -31,7 +31,7 @@ import {
   type ClusterSettings,
   type ServiceRecord,
 } from "../naming/services.ts";
-import { parseStored } from "../../../serving/input/json.ts";
+import { parseStored } from "../../../base/lib/parse-stored.ts";
 
 const noSelector = { type: "none", contextType: "NONE" };
 

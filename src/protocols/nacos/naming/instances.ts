@@ -13,7 +13,7 @@ import {
 import { parseWith } from "../../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../../serving/input/registration.ts";
 import { groupedName, type NacosService } from "../names.ts";
-import { unscaled, weightToStore, withoutScaledMark } from "../../common/split-weights.ts";
+import { weightToStore } from "../../common/split-weights.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 
 export const defaultCluster = "DEFAULT";
@@ -88,16 +88,15 @@ export function idOf({ ip, port }: { readonly ip: string; readonly port: number 
   return hostAndPort({ host: withoutBrackets(ip), port });
 }
 
-/** The weight 0 is how operators take an instance out of use, so no mark undoes it. */
-export function meantWeight({ weight, metadata }: Pick<GivenInstance, "weight" | "metadata">): number {
-  return weight === 0 ? 0 : unscaled(weight ?? 1, metadata);
+export function meantWeight({ weight }: Pick<GivenInstance, "weight">): number {
+  return weight ?? 1;
 }
 
 /** The fields of a registration, not validated yet. */
 export function registrationOf(given: GivenInstance) {
   const { ip, port, instanceId, clusterName } = given;
   const [weight, enabled] = [meantWeight(given), given.enabled ?? true];
-  const { version, metadata } = splitVersion(withoutScaledMark(given.metadata ?? {}));
+  const { version, metadata } = splitVersion(given.metadata ?? {});
   return {
     host: withoutBrackets(ip),
     port,
@@ -178,9 +177,9 @@ export function withStoredWeight<Given extends Pick<GivenInstance, "weight" | "m
   return stored === weight ? given : { ...given, weight: stored };
 }
 
-/** A persistent instance has no client that keeps it alive. Before `typedChecks`, its probes renewed a lease. */
-export function isPersistent({ hasLease, health, declared }: Instance): boolean {
-  return !hasLease || Boolean(health?.checks) || factOf(declared, facts.persistent) !== undefined;
+/** A persistent instance has no client that keeps it alive. */
+export function isPersistent({ hasLease, declared }: Instance): boolean {
+  return !hasLease || factOf(declared, facts.persistent) !== undefined;
 }
 
 /** How often an instance sends heartbeats, and after how long without one it is unhealthy and gone. Milliseconds. */

@@ -12,7 +12,6 @@ import { serviceName, oneOf } from "../../../serving/input/schema-parts.ts";
 import type { ClientsByMember, SeenClient } from "../../../serving/member.ts";
 import { policies } from "../../../serving/policy.ts";
 import { followingOf } from "../../../api/diagnosis/split.ts";
-import { isInForce } from "../../../state/common/versions.ts";
 
 const query = {
   limit: integerParameter(1, 100_000).default(1_000).describe("The most clients in the response."),
@@ -38,7 +37,7 @@ export const listClients: Endpoint = read({
     const { administration, usage } = caller.view;
     const { instances } = usage.of("token", anonymousName);
     return json(200, {
-      ...listOf(byMember, shown, limit, null),
+      ...listOf(byMember, shown, limit, false),
       ...(administration.tokens.anonymous !== null && {
         withoutToken: { ...openAccessOf(byMember, seen.filter(hasNoToken)), instances },
       }),
@@ -58,8 +57,7 @@ export const listConsumers: Endpoint = read({
   responses,
   handle: async ({ caller, namespace, params: { service }, query: { limit } }) => {
     const byMember = await caller.cluster.clients({ namespace, service });
-    const hasWeights = isInForce("splitsInWeights", caller.view);
-    return json(200, listOf(byMember, seenBy(byMember), limit, { hasWeights }));
+    return json(200, listOf(byMember, seenBy(byMember), limit, true));
   },
 });
 
@@ -122,12 +120,11 @@ function endingCredentialsOf(byMember: ClientsByMember): ClientList["endingCrede
   return { inUse, completeInMs: Math.ceil(Math.max(unsureMs, showingWindowMs - completeMs)) };
 }
 
-/** `asConsumers`: null for the list of all clients. */
 function listOf(
   byMember: ClientsByMember,
   seen: readonly Seen[],
   limit: number,
-  asConsumers: { readonly hasWeights: boolean } | null,
+  asConsumers: boolean,
 ): ClientList {
   const groups = Map.groupBy(seen, keyOf);
   const idleMsOf = (same: readonly SeenClient[]): number => Math.min(...same.map(({ idleMs }) => idleMs));
@@ -150,9 +147,9 @@ function listOf(
         members: same.map(({ member }) => member),
         lastSeenAt: new Date(nowMs - idleMsOf(same)).toISOString(),
         subscribed: rank === -1,
-        ...(asConsumers !== null && {
+        ...(asConsumers && {
           reads,
-          followsSplit: followingOf(protocol, asConsumers.hasWeights, isNodeClient),
+          followsSplit: followingOf(protocol, isNodeClient),
         }),
       };
     });

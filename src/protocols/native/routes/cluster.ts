@@ -4,7 +4,6 @@ import { withTls } from "../../../base/lib/host-and-port.ts";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
-import { groupsOf, heldCheck } from "../../../api/diagnosis/holds.ts";
 import {
   canStop,
   failuresTolerated,
@@ -37,7 +36,6 @@ export const getCluster: Endpoint = read({
     "The cluster as this member sees it. What it says about the other members comes from the leader. With the header `Rollcall-Probe: now`, it first checks its data folder and its disk, reads its certificates and its secret again, and tries a new connection to each other member. With `Rollcall-Ask: n2,n3`, it also asks these members about themselves.",
   responses: [{ status: 200, description: "The cluster.", schema: schemas.cluster }],
   handle: async ({ caller, exchange }) => {
-    // A header instead of a query parameter, which an earlier release would refuse.
     const { "rollcall-probe": probe, "rollcall-ask": ids } = exchange.request.headers;
     const probes = probe === "now";
     const [found, asked] = await Promise.all([
@@ -287,7 +285,7 @@ export async function clusterFacts(
       eventLoopLagMs: picture.health.get(id)?.lagMs ?? null,
       peerTls: picture.health.get(id)?.peerTls ?? null,
     })),
-    checks: [...core.checks(), ...(groupsOf(expiry.holds).length > 0 ? [heldCheck] : [])],
+    checks: core.checks(),
     restoredFrom: picture.restoredFrom,
     platform,
     expiry,

@@ -29,7 +29,6 @@ const readiness = {
     { status: 503, description: "Not ready. The lines with [-] say why.", schema: null, mediaTypes: plain },
   ],
   handle: (state: ServerState, _: unknown, { request }: Exchange) => {
-    // A header instead of a query parameter, which an earlier release would refuse after a rollback.
     const isForReads = request.headers["rollcall-ready-for"] === "reads";
     const checks = state.core.readiness().filter(({ name }) => !isForReads || name !== "leader");
     return text(checks.every(({ ok }) => ok) ? 200 : 503, readinessInWords(checks));

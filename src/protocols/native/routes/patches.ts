@@ -27,7 +27,6 @@ export function drainPatch(
       { pointer: "/until", detail: "is for an operator's drain, which names no incarnation" },
     ]);
   }
-  if (!isInForce("lastingDrains", view)) return { ...target, changes: { status: "draining" } };
   if (!isInForce("lastingDecisions", view) && until !== "undrain")
     return { ...target, changes: { drained: true } };
   // The next leader has the same id, but is another process, usually on another machine.
@@ -53,9 +52,7 @@ function defaultEnd(view: RegistryView, { namespace, service }: InstanceKey): Dr
 export function undrainPatch({ unrestricted: { view } }: Caller, key: InstanceKey): Patch {
   const changes = {
     ...(view.instance(key)?.declared.status === "draining" && { status: "up" as const }),
-    ...(isInForce("lastingDecisions", view)
-      ? { drainedUntil: null }
-      : isInForce("lastingDrains", view) && { drained: false }),
+    ...(isInForce("lastingDecisions", view) ? { drainedUntil: null } : { drained: false }),
   };
   return { kind: "patch", ...key, changes, incarnation: null, ifRevision: null };
 }
@@ -68,10 +65,7 @@ export function completePatch(caller: Caller, patch: Patch): Patch {
     ({ definition }) => isProbe(definition) && definition.id !== serviceCheckId,
   );
   if (isProbed === true && (host ?? port) !== undefined) caller.must("check", serviceResource(patch));
-  const endsDrain =
-    (status === "up" || status === null) &&
-    patch.incarnation === null &&
-    isInForce("lastingDrains", caller.view);
+  const endsDrain = (status === "up" || status === null) && patch.incarnation === null;
   return endsDrain ? { ...patch, changes: { ...patch.changes, drained: false } } : patch;
 }
 

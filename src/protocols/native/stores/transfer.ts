@@ -1,5 +1,6 @@
 /** Export and import of persistent keys, for all stores. */
 
+import { versionToWrite } from "../../../state/common/versions.ts";
 import { readBase64 } from "../../../base/lib/base64.ts";
 import type { ExportedKey, Json } from "../../../api/types.ts";
 import { shorten } from "../../../base/lib/characters.ts";
@@ -192,7 +193,7 @@ function decide(
   const change = transfer.write(caller, key, content, present);
   const fault = transactionFault(
     { compare: [], success: change.operations, failure: [] },
-    view.commandVersion,
+    versionToWrite(view),
   );
   if (fault !== null) throw errorOfFailure({ ...fault, detail: `It is too large: ${fault.detail}.` });
   const puts = change.operations.filter((operation) => operation.kind === "put");

@@ -7,8 +7,6 @@
  */
 
 import { isInForce } from "../../common/versions.ts";
-import type { Transaction } from "../../keyspace/commands.ts";
-import type { Branch } from "../../keyspace/model.ts";
 import type { StoredKey } from "../../keyspace/stored-key.ts";
 import { Registration } from "../../registry/data/registration.ts";
 import type { MachineState } from "../../machine/state.ts";
@@ -40,26 +38,4 @@ function isLeftBehind({ registry, keyspace }: MachineState, key: StoredKey): boo
   const [holder, granted] = [registry.leases.find(key.incarnation), keyspace.lease(key.lease)];
   if (!(holder instanceof Registration) || holder.suspicion === null || granted === null) return false;
   return granted.dueAt - granted.lease.ttlMs > holder.suspicion.lastRenewal;
-}
-
-const keysPerWrite = 100;
-
-/**
- * An earlier release that has restarted may count another key, and would differ when one of them is deleted. But all
- * releases count a key that is written again. These writes do that, with the same value and lease.
- */
-export function* confirmationsOfSoleKeys({ registry, keyspace }: MachineState): Generator<Transaction> {
-  if (isInForce("severalKeys", registry.counters)) return;
-  const writes = keyspace.announcing
-    .entries()
-    .filter(([incarnation, names]) => names.length > 1 && registry.leases.find(incarnation) !== null)
-    .flatMap(([incarnation]) => keyspace.keysOf(incarnation).map(writeAgain))
-    .toArray();
-  while (writes.length > 0)
-    yield { kind: "transaction", compare: [], success: writes.splice(0, keysPerWrite), failure: [] };
-}
-
-function writeAgain({ name, modRevision }: StoredKey): Branch {
-  const isUnchanged = { name, target: "modRevision", is: "=", value: modRevision } as const;
-  return { kind: "branch", compare: [isUnchanged], success: [{ kind: "put", name }], failure: [] };
 }

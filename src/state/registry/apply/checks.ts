@@ -78,7 +78,7 @@ function noteResponse(place: Place, status: CheckStatus, output: string, voters:
   if (definition.kind !== "external") noteSignOfLife(place.context.state, place.registration, true);
   // After a confirmed failure to connect, one success shows that the target is back.
   const isBack = isInForce("allVotersConfirm", { commandVersion })
-    ? status !== "critical" && isConfirmed(result.silentFor, { voters, commandVersion })
+    ? status !== "critical" && isConfirmedAt(commandVersion, result.silentFor, voters)
     : result.silentFor.length > 1;
   const silentFor = isBack ? [] : result.silentFor.filter((id) => id !== member && voters.includes(id));
   // Programs may send another text with each heartbeat, and every change wakes all subscribers of the service.
@@ -134,7 +134,7 @@ function noteNoResponse(place: Place, outcome: NoResponse, output: string, voter
   const isKnown = result.silentFor.includes(member);
   const isByAll = isInForce("allVotersConfirm", state.counters);
   const counts = isByAll
-    ? outcome !== "skipped" && isConfirmed(silentFor, { voters, commandVersion })
+    ? outcome !== "skipped" && isConfirmedAt(commandVersion, silentFor, voters)
     : silentFor.length >= Math.min(2, voters.length);
   const isRepeat = isKnown && isFailing(check) && (!isByAll || output === result.output);
   if (counts && !isRepeat) {
@@ -410,4 +410,14 @@ export function applyServiceCheck(context: Context, service: Service, from = "")
     if (added) deadlines.push(deadlineOf(added, { context, registration }));
     setDeadlines(context, registration, deadlines);
   }
+}
+
+function isConfirmedAt(
+  commandVersion: number,
+  silentFor: readonly string[],
+  voters: readonly string[],
+): boolean {
+  if (isInForce("allVotersConfirm", { commandVersion })) return isConfirmed(silentFor, voters);
+  const needed = Math.min(2, voters.length);
+  return voters.filter((id) => silentFor.includes(id)).length >= needed;
 }

@@ -1,5 +1,6 @@
 /** All instances and services, with the state that they share with keys. The rules are in `apply/`. */
 
+import { isUntyped } from "../../legacy/registry/untyped-before-7.ts";
 import { DueHeap } from "../../common/due-heap.ts";
 import { SharedState } from "../../common/shared-state.ts";
 import { isInForce } from "../../common/versions.ts";
@@ -32,6 +33,8 @@ export class RegistryState extends SharedState {
   readonly byDeadAddress = new InstanceIndex(deadAddressOf);
   /** The instances that are marked as held, in no order. */
   readonly held = new Set<Registration>();
+  /** In no order. */
+  readonly untyped = new Set<Registration>();
   readonly holds = new Holds();
   /** See `hearing.ts`. */
   readonly departures = new Map<string, Departure>();
@@ -43,6 +46,7 @@ export class RegistryState extends SharedState {
     this.byNode.add(registration);
     this.byDeadAddress.add(registration);
     if (registration.instance.held !== null) this.held.add(registration);
+    if (isUntyped(registration.instance)) this.untyped.add(registration);
   }
 
   /** To be called before the instance of the registration changes. */
@@ -50,6 +54,7 @@ export class RegistryState extends SharedState {
     this.byNode.delete(registration);
     this.byDeadAddress.delete(registration);
     if (registration.instance.held !== null) this.held.delete(registration);
+    if (this.untyped.size > 0) this.untyped.delete(registration);
   }
 
   /** The registration of a node itself. Most machines have none. */

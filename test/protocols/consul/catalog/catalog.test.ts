@@ -1,5 +1,6 @@
 /** What Consul's clients find: checks with warnings, nodes, services of other machines, filters and events. */
 
+import { migrationOf } from "../../../../src/cluster/replica/migration/check-migration.ts";
 import { expect, test, vi } from "vitest";
 import { register } from "../../../support/values/commands.ts";
 import { serveConsul, type Consul } from "../serve-consul.ts";
@@ -105,20 +106,11 @@ test("a service that an earlier release registered keeps its ids and its check",
     ...register("web-80@127.0.0.1", { port: 80, metadata, ttlMs: 10_000 }),
     health: { keepDownMs: 60_000, checks: "" },
   });
+  consul.member.commit(migrationOf(consul.member.registry.instances("default", "web")[0]!));
   expect((await consul.read("/health/service/web")).body).toMatchObject([{ Service: { ID: "web-80" } }]);
   expect(await consul.put("/agent/check/fail/Beats")).toBe(200);
   expect(await statuses(consul, "web")).toEqual({ Beats: "critical" });
   expect(await consul.put("/agent/service/deregister/web-80")).toBe(200);
-});
-
-test("while a cluster is being upgraded, members of earlier releases find the check too", async () => {
-  const { member, put } = await serveConsul();
-  vi.spyOn(member.registry, "commandVersion", "get").mockReturnValue(3);
-  const Check = { CheckID: "Beats", ...beats };
-  await put("/agent/service/register", { ID: "web-1", Name: "web", Port: 80, Check });
-  const instance = member.registry.instance({ namespace: "default", service: "web", id: "web-1" });
-  expect(instance?.declared.metadata).toContainEqual(["rollcall.consul.check", "Beats@127.0.0.1"]);
-  expect(await put("/agent/check/pass/Beats")).toBe(200);
 });
 
 test("somebody else can register services of another machine, and remove it with all of them", async () => {

@@ -1,8 +1,7 @@
 /** What a Consul client registers, it reads back unchanged. */
 
 import * as fc from "fast-check";
-import { expect, test, vi } from "vitest";
-import { commandVersion, versionBefore } from "../../../../src/state/common/versions.ts";
+import { expect, test } from "vitest";
 import { checkProperty } from "../../../support/property.ts";
 import { serveConsul } from "../serve-consul.ts";
 
@@ -47,11 +46,8 @@ const service = fc.record({
 });
 const check = fc.record({ CheckID: name, Name: name, Notes: text, Status: status });
 
-const versions = [commandVersion, versionBefore("typedChecks")];
-
-test.each(versions)("a service of an agent, at command version %i", async (version) => {
-  const { member, ask } = await serveConsul();
-  vi.spyOn(member.registry, "commandVersion", "get").mockReturnValue(version);
+test("a service of an agent", async () => {
+  const { ask } = await serveConsul();
   await checkProperty(file, 30, fc.tuple(name, service, check), async ([Name, given, Check]) => {
     await ask("PUT", "/catalog/deregister", { Node: "127.0.0.1" });
     const registration = { ...given, Name, Check: { ...Check, TTL: "10s" } };
@@ -75,9 +71,8 @@ const node = fc.record({
   Locality: locality,
 });
 
-test.each(versions)("a node and its service in the catalog, at command version %i", async (version) => {
-  const { member, ask } = await serveConsul();
-  vi.spyOn(member.registry, "commandVersion", "get").mockReturnValue(version);
+test("a node and its service in the catalog", async () => {
+  const { ask } = await serveConsul();
   const all = fc.tuple(node, pairs(text), name, service, check, text);
   await checkProperty(file, 30, all, async ([Node, NodeMeta, Name, given, result, Output]) => {
     const Service = { ...given, Service: Name };

@@ -2,10 +2,8 @@
 
 import { hash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { unknownStaleMs } from "../../../../src/serving/member.ts";
 import { seal } from "../../../../src/serving/access/temporary-secrets.ts";
 import { failureLimits } from "../../../../src/serving/access/tokens.ts";
-import { versionBefore } from "../../../../src/state/common/versions.ts";
 import { register } from "../../../support/values/commands.ts";
 import { serveHttp, token } from "../serve-nacos.ts";
 
@@ -104,18 +102,8 @@ test("a login from before tokens were switched on works afterwards", async () =>
     expect(await (await serveLogins([token(password + ending, ["read"])])).use(accessToken)).toBe(200);
 });
 
-test("beside older members the login returns the token, and a starting member does not guess", async () => {
-  const { logIn, attempt, member } = await serveLogins();
-  member.stale = unknownStaleMs;
-  expect(await logIn()).toMatch(/^rollcall-login/);
-  vi.spyOn(member.registry, "commandVersion", "get").mockReturnValue(versionBefore("temporarySecrets"));
-  expect((await attempt(password)).status).toBe(503);
-  member.stale = 0;
-  expect(await logIn()).toBe(password);
-});
-
-test("a new cluster does not return the token while it waits for its last member", async () => {
+test("a new cluster does not return the token before its first entry", async () => {
   const { logIn, member } = await serveLogins();
-  vi.spyOn(member.registry, "commandVersion", "get").mockReturnValue(versionBefore("versionStored"));
+  vi.spyOn(member.registry, "commandVersion", "get").mockReturnValue(1);
   expect(await logIn()).toMatch(/^rollcall-login/);
 });
