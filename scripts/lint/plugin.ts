@@ -3,11 +3,13 @@
  *
  * - `rollcall/layers`: the import table of `layers.ts`, for static, dynamic, type and re-exporting imports.
  * - `rollcall/limited-caller`: the handlers of requests do not use the caller without limits.
+ * - `rollcall/versions`: outside `state/`, nothing asks for a version that all members know.
  * - `rollcall/synchronous`: no async function, await or promise in the pure folders (their other bans are
  *   oxlint's own rules, in `.oxlintrc.json`).
  */
 
 import { posix } from "node:path";
+import { ruleVersions, sharedVersion } from "../../src/state/common/versions.ts";
 import { layers, packageOwners, unlimitedUsers } from "./layers.ts";
 
 type Node = { readonly type: string; readonly [key: string]: unknown };
@@ -126,7 +128,35 @@ const limitedCaller: Rule = {
   },
 };
 
+const versions: Rule = {
+  create(context) {
+    if (isWithin(insideSrc(context.filename) ?? "state", "state")) return {};
+    const message = `all members know the rules up to version ${sharedVersion}: only src/state may ask for them`;
+    const sharedRules = Object.entries(ruleVersions).flatMap(([rule, at]) =>
+      at <= sharedVersion ? rule : [],
+    );
+    const isShared = (name: unknown): boolean => sharedRules.includes(name as string);
+    return {
+      "CallExpression[callee.name=/^(isInForce|versionBefore)$/]": (node) => {
+        const [rule] = node["arguments"] as readonly Node[];
+        if (rule?.type !== "Literal" || isShared(rule["value"])) context.report({ node, message });
+      },
+      "MemberExpression[object.name=ruleVersions]": (node) => {
+        if (node["computed"] === true || isShared((node["property"] as Node)["name"]))
+          context.report({ node, message });
+      },
+      BinaryExpression: (node) => {
+        const sides = [node["left"], node["right"]] as readonly Node[];
+        const isVersion = (side: Node): boolean =>
+          ((side["property"] ?? side) as Node)["name"] === "commandVersion";
+        if (sides.some(isVersion) && sides.some(({ value }) => typeof value === "number"))
+          context.report({ node, message: "compare no command version with a number: ask isInForce" });
+      },
+    };
+  },
+};
+
 export default {
   meta: { name: "rollcall" },
-  rules: { layers: layersRule, synchronous, "limited-caller": limitedCaller },
+  rules: { layers: layersRule, synchronous, versions, "limited-caller": limitedCaller },
 };

@@ -24,7 +24,13 @@ const reported = new Map<string, string[]>();
 
 beforeAll(async () => {
   copy = mkdtempSync(join(tmpdir(), "rollcall-lint-"));
-  for (const part of ["package.json", "tsconfig.json", ".oxlintrc.json", "scripts/lint"]) {
+  for (const part of [
+    "package.json",
+    "tsconfig.json",
+    ".oxlintrc.json",
+    "scripts/lint",
+    "src/state/common/versions.ts",
+  ]) {
     cpSync(join(root, part), join(copy, part), { recursive: true });
   }
   cpSync(fixtures, copy, { recursive: true });
