@@ -216,7 +216,11 @@ test(
       );
     const watch = (): Promise<void> =>
       fleet.watchWith(
-        new Registry({ servers: cluster.members.map(urlOf), token: admin, tls: { ca: of("n1").ca } }),
+        new Registry({
+          servers: cluster.members.map(urlOf),
+          token: admin,
+          ...(scheme === "https" && { tls: { ca: of("n1").ca } }),
+        }),
       );
     const restartEach = async (flagsOf: (member: MemberProcess) => Record<string, string>): Promise<void> => {
       for (const member of cluster.members) {

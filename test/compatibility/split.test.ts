@@ -148,6 +148,7 @@ const consumers: readonly Consumer[] = [
 for (const { name, protocol, cacheMs = 0, ignoresWeights, start } of consumers)
   test(`${name} ${ignoresWeights ? "ignores a split, and is named" : "follows a split"}`, async (context) => {
     const servers = await startServers(protocol === "native" ? null : `${protocol}-listen`, {
+      flags: protocol === "dns" ? { "dns-reads": "default/services" } : {},
       // Spring's program registers itself.
       tokens: { consumer: { read: ["services", "configurations:greeting"], write: ["services:shop"] } },
     });

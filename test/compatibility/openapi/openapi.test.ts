@@ -147,7 +147,8 @@ async function registerEveryKind(cluster: TestCluster, consulPort: number): Prom
   await send("PUT", `${instances}/unleased`, { host, port, heartbeats: false });
   const checks = [{ kind: "http", path: "/livez" }];
   await send("PUT", `${instances}/checked`, { host, port, heartbeats: false, checks });
-  await send("PUT", `${instances}/overridden`, leased);
+  // It has a port of its own, because an override passes to later instances at its address.
+  await send("PUT", `${instances}/overridden`, { ...leased, port: 2 });
   await send("PUT", `${instances}/overridden/override`, { weight: 5, reason: "a test", endsInMs: 3_600_000 });
   await send("PUT", `http://127.0.0.1:${consulPort}/v1/agent/service/register`, {
     ID: "consul",
