@@ -229,11 +229,14 @@ test.each([
   expect(step).toMatchObject({ kind: "wait", why: expect.stringContaining(why) as unknown });
 });
 
-test("a restore waits for members of an earlier release, which would never vote for its founder", () => {
+test("a restore goes on although one member has no restored state", () => {
   expect(nextStep(round({ seed: backup }, [{ seed: null }, { seed: backup }])).kind).toBe("ask");
-  expect(nextStep(round({ seed: backup }, [{ seed: null }, {}]))).toMatchObject({
-    why: expect.stringContaining("n3 runs a release") as unknown,
-  });
+});
+
+test("a member that should join says why it cannot talk to the cluster's members", () => {
+  const outcome = { kind: "refused", reason: "n2 runs 1.3.0" } as const;
+  const seen = [{ peer: list[1]!, outcome }];
+  expect(nextStep(round({}, [], { list: [], seen }))).toEqual({ kind: "wait", why: "n2 runs 1.3.0" });
 });
 
 test("a member with a seed promises only to a founder that has it, wherever that is in the list", () => {

@@ -106,8 +106,9 @@ export function nextStep(round: Round): Step {
     return { kind: "join", clusterId: added.clusterId, first: null };
   const [call] = calls;
   if (call !== undefined && added === undefined) return { kind: "called", call };
-  if (list.length === 0) return { kind: "wait", why: "no member of the cluster answers" };
   const missing = round.seen.flatMap(({ outcome }) => (outcome.kind === "response" ? [] : [outcome.reason]));
+  if (list.length === 0)
+    return { kind: "wait", why: missing.join("; ") || "no member of the cluster answers" };
   if (missing.length > 0) {
     const why = `${list.length - missing.length} of ${list.length} members are up: ${missing.join("; ")}`;
     return { kind: "wait", why };
@@ -153,9 +154,6 @@ function obstacle(listed: readonly OwnIdentity[], others: readonly BootstrapIden
     seed == null ? [] : `${memberId} at entry ${seed.last.index} of cluster ${seed.clusterId}`,
   );
   if (seeds.length === 0) return listed.map(whyNotEmpty).find((why) => why !== null) ?? null;
-  const older = others.find(({ seed }) => seed === undefined);
-  if (older !== undefined)
-    return `${older.memberId} runs a release that cannot begin with a restored state: upgrade it`;
   return founderAmong(listed) === undefined
     ? `the members have restored different states (${seeds.join(", ")}): restore the same backup on each`
     : null;
