@@ -2,7 +2,7 @@
 
 import { readFile } from "node:fs/promises";
 import type { LookupFunction } from "node:net";
-import { Agent, ProxyAgent, request } from "undici";
+import { Agent, Pool, ProxyAgent, request, type buildConnector } from "undici";
 import { connectionFailure, unknownAuthority } from "../../base/lib/connection-failure.ts";
 import { decodeText } from "../../base/text/decode-text.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
@@ -46,6 +46,7 @@ export async function askIssuer(
           uri: proxy.href,
           requestTls: { ...tls, signal },
           proxyTls: { lookup, signal },
+          clientFactory: poolOfProxy,
         });
   try {
     const response = await request(url, {
@@ -75,6 +76,14 @@ export async function askIssuer(
   } finally {
     await dispatcher.destroy();
   }
+}
+
+/** undici would send even the IP address of a proxy as the server name of TLS, which Node refuses. */
+function poolOfProxy(proxy: URL, options: object): Pool {
+  const { connect } = options as { readonly connect: buildConnector.connector };
+  return new Pool(proxy, {
+    connect: (target, done) => connect({ ...target, host: proxy.host, servername: "" }, done),
+  });
 }
 
 /** A DNS server that hangs must not take the threads that look up the other members. */

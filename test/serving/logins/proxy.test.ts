@@ -1,9 +1,12 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import { connect, type AddressInfo } from "node:net";
 import { pipeline, type Duplex } from "node:stream";
+import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import type { TlsCredentials } from "../../../src/base/lib/tls-credentials.ts";
 import { proxyFor } from "../../../src/serving/logins/proxy.ts";
 import { certificatesFor } from "../../support/machine/certificates.ts";
 import { TestIssuer } from "../../support/targets/issuer.ts";
@@ -52,23 +55,31 @@ test("a request without TLS never goes through a proxy", () => {
   expect(proxyFor(new URL("http://127.0.0.1:8080"), { HTTPS_PROXY, HTTP_PROXY: HTTPS_PROXY })).toBeNull();
 });
 
+function relayAll(member: Duplex, target: Duplex): void {
+  pipeline(member, target, member, () => {});
+}
+
 /** It wants the password `p@ss`, and leads every tunnel to the issuer. Resolves with the targets that it was asked for. */
 async function useProxy(
   issuer: TestIssuer,
   password: string,
-  relay = (member: Duplex, target: Duplex): void => void pipeline(member, target, member, () => {}),
+  { relay = relayAll, tls }: { readonly relay?: typeof relayAll; readonly tls?: TlsCredentials } = {},
 ): Promise<readonly string[]> {
   const targets: string[] = [];
-  const server = createServer().on("connect", ({ url, headers }, client) => {
-    targets.push(url!);
-    if (headers["proxy-authorization"] !== `Basic ${btoa("ada:p@ss")}`)
-      return void client.end("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n");
-    client.write("HTTP/1.1 200 OK\r\n\r\n");
-    relay(client, connect(Number(new URL(issuer.url).port), "127.0.0.1"));
-  });
+  const server = (tls ? createTlsServer({ cert: tls.cert, key: tls.key }) : createServer()).on(
+    "connect",
+    ({ url, headers }, client) => {
+      targets.push(url!);
+      if (headers["proxy-authorization"] !== `Basic ${btoa("ada:p@ss")}`)
+        return void client.end("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n");
+      client.write("HTTP/1.1 200 OK\r\n\r\n");
+      relay(client, connect(Number(new URL(issuer.url).port), "127.0.0.1"));
+    },
+  );
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
-  vi.stubEnv("https_proxy", `http://ada:${password}@127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const { port } = server.address() as AddressInfo;
+  vi.stubEnv("https_proxy", `${tls ? "https" : "http"}://ada:${password}@127.0.0.1:${port}`);
   for (const name of ["no_proxy", "NO_PROXY"]) vi.stubEnv(name, "");
   return targets;
 }
@@ -112,9 +123,25 @@ function relayAtOnce(member: Duplex, issuer: Duplex): void {
 test("a member reaches an issuer whose ServerHello comes through the proxy at once", async () => {
   const certificates = certificatesFor("issuer");
   const issuer = await TestIssuer.start({ tls: certificates.of("issuer") });
-  await useProxy(issuer, "p%40ss", relayAtOnce);
+  await useProxy(issuer, "p%40ss", { relay: relayAtOnce });
   const { exchange, configure } = await withIssuer(issuer);
   configure(issuer.entry({ caFile: certificates.file("ca.crt") }));
+  const { status, json } = await exchange(await issuer.jwt());
+  expect([status, json.detail]).toEqual([201, undefined]);
+});
+
+test("a proxy with TLS may be named by its IP address, and its certificate is checked", async () => {
+  const certificates = certificatesFor("issuer", "proxy");
+  const issuer = await TestIssuer.start({ tls: certificates.of("issuer") });
+  const tls = certificates.of("proxy");
+  await useProxy(issuer, "p%40ss", { tls });
+  const { exchange, configure } = await withIssuer(issuer);
+  configure(issuer.entry({ caFile: certificates.file("ca.crt") }));
+  expect((await exchange(await issuer.jwt())).json.detail).toContain("unknown CA");
+  const usual = getCACertificates();
+  onTestFinished(() => setDefaultCACertificates(usual));
+  setDefaultCACertificates([tls.ca]);
+  configure(issuer.entry({ caFile: certificates.file("ca.crt"), signIn: undefined }));
   const { status, json } = await exchange(await issuer.jwt());
   expect([status, json.detail]).toEqual([201, undefined]);
 });
