@@ -31,7 +31,7 @@ export function define(command: Command): void {
         throw new CommandFailure(exitCodes.conflict, `${file} exists already.`);
 
       const { parts, staleMs } = await api.download("/v1/cluster/backup");
-      const incoming = new IncomingBackup(withProgress(parts, "Received"), staleMs);
+      const incoming = new IncomingBackup(withProgress(parts, "Received"));
       const backup = await orFailure(() =>
         isPiped
           ? toStandardOutput(incoming)

@@ -37,24 +37,19 @@ function aBackup(times: Pick<BackupHeader, "savedAtMs" | "staleMs">): Buffer {
   ]);
 }
 
-function byteByByte(bytes: Uint8Array, staleMs = 0): IncomingBackup {
-  return new IncomingBackup(Readable.from([...bytes].map((byte) => Uint8Array.of(byte))), staleMs);
+function byteByByte(bytes: Uint8Array): IncomingBackup {
+  return new IncomingBackup(Readable.from([...bytes].map((byte) => Uint8Array.of(byte))));
 }
 
 test("a backup passes unchanged however it is split, and its size leaves out the gateways' own keys", async () => {
   const sent = aBackup({ savedAtMs: 90_000, staleMs: 20 });
-  const incoming = byteByByte(sent, 700);
+  const incoming = byteByByte(sent);
   expect(await buffer(incoming.bytes())).toEqual(sent);
   expect(incoming.summary().size).toEqual({ instances: 1, keys: 1, revision: 2 });
 });
 
-test("the backup of a cut-off member of 1.3 gets the time of its state", async () => {
-  const incoming = byteByByte(aBackup({ savedAtMs: 90_000 }), 60_000);
-  expect(await buffer(incoming.bytes())).toEqual(aBackup({ savedAtMs: 30_000, staleMs: 60_000 }));
-});
-
 test("a backup of unknown age is dated by its newest record", async () => {
-  const incoming = byteByByte(aBackup({ savedAtMs: 90_000 }), unknownStaleMs);
+  const incoming = byteByByte(aBackup({ staleMs: unknownStaleMs }));
   expect(await buffer(incoming.bytes())).toEqual(aBackup({ staleMs: unknownStaleMs }));
   expect(incoming.summary()).toMatchObject({ header: { savedAtMs: 5_000 }, isTimeEstimated: true });
 });

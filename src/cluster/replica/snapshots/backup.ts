@@ -34,17 +34,14 @@ export interface BackupHeader {
    * did not know, and in backups of the first releases.
    */
   readonly savedAtMs?: number | undefined;
-  /** How far the member may have been behind the cluster, as in `Rollcall-Stale-Ms`. Members up to 1.3 leave it out. */
+  /** How far the member may have been behind the cluster, as in `Rollcall-Stale-Ms`. Absent in backups up to 1.3. */
   readonly staleMs?: number;
 }
 
 /** The times in the header of a backup that is made at `nowMs`. */
-export function backupTimes(
-  nowMs: number | undefined,
-  staleMs: number,
-): Pick<BackupHeader, "savedAtMs" | "staleMs"> {
+export function backupTimes(nowMs: number, staleMs: number): Pick<BackupHeader, "savedAtMs" | "staleMs"> {
   return {
-    savedAtMs: nowMs === undefined || staleMs >= unknownStaleMs ? undefined : nowMs - staleMs,
+    savedAtMs: staleMs >= unknownStaleMs ? undefined : nowMs - staleMs,
     staleMs,
   };
 }

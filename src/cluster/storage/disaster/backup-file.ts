@@ -8,7 +8,6 @@ import { timeAndAge } from "./age.ts";
 import {
   BackupEncoder,
   type BackupHeader,
-  backupTimes,
   backupFormat,
   backupFrames,
   frameHeaderBytes,
@@ -134,25 +133,19 @@ export function ageOfBackup({ header: { savedAtMs }, isTimeEstimated }: BackupSu
   return `${timeAndAge(savedAtMs)}${isTimeEstimated ? " or later" : ""}`;
 }
 
-/** A backup that a member is sending. Members up to 1.3 give even a stale state the present time, which this corrects. */
+/** A backup that a member is sending. */
 export class IncomingBackup {
   readonly #parts: AsyncIterable<Uint8Array>;
   readonly #parser: BackupParser;
   readonly #encoder = new BackupEncoder();
   readonly #verified: Uint8Array[] = [];
 
-  /** `staleMs`: from the response of the member. */
-  constructor(parts: AsyncIterable<Uint8Array>, staleMs: number) {
+  constructor(parts: AsyncIterable<Uint8Array>) {
     this.#parts = parts;
     this.#parser = new BackupParser(
       (why) => `what the member sent is not a backup, or it is damaged: ${why}`,
       {
-        header: (sent) => {
-          const header =
-            sent.staleMs === undefined ? { ...sent, ...backupTimes(sent.savedAtMs, staleMs) } : sent;
-          this.#verified.push(this.#encoder.header(header));
-          return header;
-        },
+        header: (header) => void this.#verified.push(this.#encoder.header(header)),
         chunk: (chunk) => void this.#verified.push(this.#encoder.chunk(chunk)),
       },
     );
@@ -188,8 +181,7 @@ function brokeOff(error: unknown): Error {
 }
 
 interface Visitor {
-  /** Returns the header that counts. */
-  readonly header?: (header: BackupHeader) => BackupHeader;
+  readonly header?: (header: BackupHeader) => void;
   readonly chunk?: (chunk: Uint8Array) => void;
   readonly record?: (record: StateRecord) => void;
 }
@@ -272,7 +264,10 @@ class BackupParser {
       // Refused below.
     }
     if (typeof header?.format !== "number") this.#refuse("it has no backup header");
-    if (header.format <= backupFormat) return this.#visitor.header?.(header) ?? header;
+    if (header.format <= backupFormat) {
+      this.#visitor.header?.(header);
+      return header;
+    }
     throw new StorageRefusal(
       `the backup has format ${header.format}, and this version of Rollcall reads formats up to ${backupFormat}: use a newer version`,
     );
