@@ -18,7 +18,7 @@ export function readConfigFile(path: string): { readonly path: string; readonly 
 }
 
 export function readPeerSecrets(path: string): PeerSecrets {
-  // It may be random bytes. Always as UTF-8, because members of the first release read it so, and all must agree.
+  // It may be random bytes, even those of a byte order mark. So it is always read as UTF-8, and all members agree.
   return peerSecretsIn(readFileBytes(`The peer secret file ${path}`, path).toString(), path);
 }
 

@@ -113,7 +113,7 @@ export type PeerRequest =
   | { readonly kind: "propose"; readonly term: Term; readonly budgetMs: number; readonly payload: Uint8Array }
   /**
    * The leader of this term must propose no more batches of the sender up to this number. It responds with `done` and
-   * the last index of its log. Members before 1.3 refuse the request.
+   * the last index of its log.
    */
   | ({ readonly kind: "withdraw"; readonly term: Term } & BatchLabel)
   | { readonly kind: "changeMembership"; readonly budgetMs: number; readonly change: MembershipChange }
@@ -302,7 +302,7 @@ export interface SeenClient {
   readonly isSubscribed: boolean;
   /** False if it has only read lists of many services. */
   readonly isByName: boolean;
-  /** Only for a consumer, if all its reads came from our Node client. Members before 1.3 never say so. */
+  /** Only for a consumer, if all its reads came from our Node client. */
   readonly isNodeClient?: true;
 }
 

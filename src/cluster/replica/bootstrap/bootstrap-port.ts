@@ -54,7 +54,6 @@ export interface BootstrapIdentity {
   readonly membership: Membership | null;
   /** The log index of `membership`: 1 for the first membership of the cluster, 0 for null. */
   readonly membershipIndex: Index;
-  /** Releases before 1.4 leave out these two. */
   readonly seed?: Seed | null;
   readonly standing?: Standing | null;
 }

@@ -14,7 +14,7 @@ import type { Standing } from "./bootstrap-port.ts";
 export interface Peer {
   readonly memberId: NodeId;
   readonly clusterId: string;
-  /** Null while it loads its state, and for a release before 1.4. */
+  /** Null while it loads its state. */
   readonly standing: Standing | null;
 }
 

@@ -72,14 +72,7 @@ export class Weaknesses {
   }
 
   received(member: NodeId, report: MemberReport): void {
-    // Members before 1.3 try no new connections, so their open ones have to count.
-    const open = (report.unreached ?? []).map((peer): Weakness => ({
-      member,
-      peer,
-      cause: "connection",
-      detail: `its log says why`,
-    }));
-    const weaknesses = report.weaknesses?.map((one) => ({ ...one, member })) ?? open;
+    const weaknesses = report.weaknesses?.map((one) => ({ ...one, member })) ?? [];
     this.#reported.set(member, { weaknesses, atMs: this.#options.ports.clock.monotonicMs() });
   }
 

@@ -56,7 +56,6 @@ export class ReceivedBatches {
     return { kind: "done", index: this.#driver.core.status.lastIndex };
   }
 
-  /** Members before 1.3 send no label. */
   #isWithdrawn({ envelopes }: CommandBatch): boolean {
     const last = envelopes.at(-1);
     const label = last === undefined ? null : labelIn(last);

@@ -20,7 +20,7 @@ export const bootstrapBytesMax = 256 * 1024;
 export const identityPath = "/peer/identity";
 export const promisePath = "/peer/bootstrap/promise";
 
-/** With this in the query, a probe gets more than a jumbo frame of zeros instead of the identity. Releases before 1.4 ignore it. */
+/** With this in the query, a probe gets more than a jumbo frame of zeros instead of the identity. */
 export const withPadding = "padded";
 export const paddingBytes = 16_384;
 
