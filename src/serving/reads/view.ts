@@ -288,6 +288,10 @@ export class View implements MachineView {
     return this.#forCluster.hasDeadInstanceAt(address);
   }
 
+  get untypedInstances(): MachineView["untypedInstances"] {
+    return this.#forCluster.untypedInstances;
+  }
+
   instancesOn(node: string): readonly Instance[] {
     return this.#visible(this.#all.instancesOn(node));
   }

@@ -387,7 +387,6 @@ export class Machine implements MachineView {
     return this.#state.keyspace.announcing.namesOf(incarnation);
   }
 
-  /** The instances whose checks still have the form of the time before the rule `typedChecks`. Usually none. */
   get untypedInstances(): ReadonlySet<{ readonly instance: Instance }> {
     return this.#state.registry.untyped;
   }

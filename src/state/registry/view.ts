@@ -133,6 +133,8 @@ export interface RegistryView {
   instancesOn(node: string): readonly Instance[];
   /** Whether an instance without a lease has this address, and its probes get no response or it was removed for silence. */
   hasDeadInstanceAt(address: Pick<Declaration, "host" | "port">): boolean;
+  /** The instances whose checks still have the form of the time before the rule `typedChecks`. Usually none. */
+  readonly untypedInstances: ReadonlySet<{ readonly instance: Instance }>;
   /**
    * For each instance whether the filter returns it, and if not, why: one sentence for each condition that it
    * does not meet. It describes the state of now, also if it is read later.

@@ -77,10 +77,26 @@ export async function findAtAgent(
   if (found === null) {
     // Another member may have registered it a moment ago.
     await call.caller.read({ consistency: "linearizable" });
+    if (kind === "check") await untilChecksAreMigrated(call);
     found = atAgent(call, kind, id, find);
   }
   if (found !== null) call.caller.must("see", serviceResource(found.instance));
   return found;
+}
+
+/** The leader migrates some thousand instances in this time. It has a bound, because the state may refuse one. */
+const migrationWaitMs = 5_000;
+
+/** On the oldest data, a check is found only when the leader has migrated it. "Not found" would make its client start over. */
+async function untilChecksAreMigrated({ caller }: ConsulCall): Promise<void> {
+  const { view } = caller.core.own;
+  const endsAtMs = performance.now() + migrationWaitMs;
+  try {
+    while (view.untypedInstances.size > 0 && performance.now() < endsAtMs)
+      await caller.read({ minRevision: view.revision + 1, waitMs: endsAtMs - performance.now() });
+  } catch (error) {
+    if (!(error instanceof RollcallError) || error.code !== "revision_not_reached") throw error;
+  }
 }
 
 /** Like `findAtAgent`, but throws `not_found` with Consul's words, after which clients register again. */

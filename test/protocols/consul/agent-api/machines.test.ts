@@ -2,8 +2,9 @@
 
 import { expect, test } from "vitest";
 import { linkMarks } from "../../../../src/base/lib/link-marks.ts";
+import { migrationOf } from "../../../../src/cluster/replica/migration/check-migration.ts";
 import { until } from "../../native/harness.ts";
-import { register } from "../../../support/values/commands.ts";
+import { aKey, register } from "../../../support/values/commands.ts";
 import { serveConsul } from "../serve-consul.ts";
 
 test("two machines that register the same id have an instance each, and beats and removals find their own", async () => {
@@ -136,4 +137,22 @@ test("a provider that has moved here gets 404 for its copy, and then replaces th
   expect(await put("/agent/check/pass/service:web-1")).toBe(404);
   await put("/agent/service/register", { ID: "web-1", Name: "web", Port: 81 });
   expect((await get("/v1/services/web/instances")).json.instances).toMatchObject([{ id: "web-1", port: 81 }]);
+});
+
+test("a heartbeat waits until the leader has migrated its stored check, and an unknown check does not wait", async () => {
+  const { member, read, put, moveTo } = await serveConsul();
+  moveTo("10.0.0.1");
+  const checks = [{ id: "beat", name: "", notes: "", type: "ttl", ttlMs: 5_000 }];
+  const metadata = [
+    ["rollcall.consul", "{}"],
+    ["rollcall.consul.service", JSON.stringify({ id: "a", node: "10.0.0.1", checks })],
+  ] as const;
+  member.commit(register("a", { metadata, status: "starting" }));
+  const readsBefore = member.reads;
+  const beat = put("/agent/check/pass/beat");
+  await until(() => member.reads > readsBefore);
+  member.commit(migrationOf(member.registry.instance(aKey("a"))!));
+  expect(await beat).toBe(200);
+  expect((await read("/agent/checks")).body).toMatchObject({ beat: { Status: "passing" } });
+  expect(await put("/agent/check/pass/other")).toBe(404);
 });
