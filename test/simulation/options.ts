@@ -102,7 +102,7 @@ export interface SimulationOptions {
   /** Whether instances have tags and metadata. */
   readonly hasLabels: boolean;
   /**
-   * Members begin with the first release. Each is upgraded at one of its first starts, of which this is the
+   * Members begin with the previous release. Each is upgraded at one of its first starts, of which this is the
    * last. 1 for the newest release from the beginning.
    */
   readonly upgradedWithinStarts: number;

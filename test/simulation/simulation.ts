@@ -95,7 +95,7 @@ export class Simulation implements NemesisWorld {
   readonly #scenarios: Scenarios;
   readonly #partial: LivenessWorld["partial"];
   /** A member began with the first release, and the cluster has not gone on to newer commands yet. */
-  #isOfFirstRelease = false;
+  #isOfPreviousRelease = false;
   #violation: Violation | null = null;
   readonly #marks = new Map<string, number>();
   #faults = 0;
@@ -193,7 +193,7 @@ export class Simulation implements NemesisWorld {
 
   run(): RunResult {
     this.startMembers();
-    this.#isOfFirstRelease = this.#members.some(({ isUpgraded }) => !isUpgraded);
+    this.#isOfPreviousRelease = this.#members.some(({ isUpgraded }) => !isUpgraded);
     for (const client of this.#clients) client.start();
     for (const watcher of this.#watchers) watcher.start();
     this.#nemesis.start();
@@ -518,8 +518,8 @@ export class Simulation implements NemesisWorld {
     registryEvents: (member, events) => this.checkers.registryEvents(member, events),
     applied: (member, index) => {
       this.checkers.applied(member, index);
-      if (this.#isOfFirstRelease && member.replica?.registry.commandVersion === commandVersion) {
-        this.#isOfFirstRelease = false;
+      if (this.#isOfPreviousRelease && member.replica?.registry.commandVersion === commandVersion) {
+        this.#isOfPreviousRelease = false;
         this.#mark("upgraded");
         this.trace.note(this.time.nowMs, "* upgraded", member);
       }

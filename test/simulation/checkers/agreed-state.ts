@@ -13,7 +13,6 @@ import { eventLimits } from "../../../src/state/machine/events.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
-import { isInForce } from "../../../src/state/common/versions.ts";
 
 const checker = "state machine safety";
 
@@ -35,11 +34,8 @@ export class AgreedState {
   readonly #revisions: number[] = [0];
   readonly #clusterTimes: number[] = [0];
   readonly #hashes = new Map<Index, string>();
-  /** By revision: the change that every member must report, and the cluster time of its entry. */
+  /** By revision: the change that every member must report. */
   readonly #events: string[] = [];
-  readonly #toldAt: number[] = [];
-  /** The cluster time from which on events are kept whatever their age. */
-  #upgradedAt: number | null = null;
 
   constructor(violate: Violate) {
     this.#violate = violate;
@@ -63,21 +59,15 @@ export class AgreedState {
 
   /** Whether a member must still be able to tell a watch every change after this revision. */
   mustBeKnownAfter(revision: number): boolean {
-    const oldest = this.#toldAt[revision + 1] ?? Infinity;
-    const upgradedAt = this.#upgradedAt ?? this.registry.clusterTime;
-    return (
-      this.registry.revision - revision <= eventLimits.kept && oldest > upgradedAt - eventLimits.keptMsBefore4
-    );
+    return this.registry.revision - revision <= eventLimits.kept;
   }
 
   committed(entry: Entry): AgreedChange {
     const change = this.#apply(entry);
     this.#revisions[entry.index] = this.registry.revision;
     this.#clusterTimes[entry.index] = entry.clusterTime;
-    if (isInForce("eventsOfAnyAge", this.registry)) this.#upgradedAt ??= entry.clusterTime;
     for (const event of change.events) {
       this.#events[event.revision] = describe(event);
-      this.#toldAt[event.revision] = entry.clusterTime;
     }
     if (entry.index % hashEvery === 0) this.#hashes.set(entry.index, this.registry.stateHash());
     return change;

@@ -21,17 +21,12 @@ export class Fleet {
   #deployed = 0;
 
   /** `hosts`: one for each provider. Services have three instances, so their own protection plays no part. */
-  constructor(
-    seed: number,
-    hosts: readonly string[],
-    given?: readonly Kind[],
-    commandVersion = defaultReplicaSettings.commandVersion,
-  ) {
+  constructor(seed: number, hosts: readonly string[], given?: readonly Kind[]) {
     this.random = new Random(seed);
     const drawn = optionsFor(seed, { members: this.random.pick([3, 3, 5]), noFaults: true });
     this.world = new Simulation({
       ...drawn,
-      settings: { ...defaultReplicaSettings, commandVersion },
+      settings: defaultReplicaSettings,
       wal: {
         segmentBytesMax: 20_000,
         groupBytesMax: 2 ** 24,

@@ -313,14 +313,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: "the timeout of one member takes an instance down",
     file: "state/registry/apply/checks.ts",
-    find: `isConfirmed(silentFor, { voters, commandVersion })`,
+    find: `isConfirmedAt(commandVersion, silentFor, voters)`,
     replace: `true`,
   },
   {
     name: "a refused connection needs no confirmation",
     file: "member/probes/runner.ts",
-    find: `seen.isRefused && isByAll`,
-    replace: `false`,
+    find: `seen.isRefused ? "refused"`,
+    replace: `false ? "refused"`,
     unitTest: { file: "test/member/probes/simulation.test.ts", error: /a healthy target was taken down/ },
   },
   {

@@ -1,5 +1,6 @@
 /** One member: a disk, and at most one process, which runs the production code. */
 
+import { sharedVersion } from "../../../src/state/common/versions.ts";
 import { DiskError } from "../../../src/cluster/storage/disk/disk.ts";
 import {
   openStorage,
@@ -62,7 +63,7 @@ export interface MemberSettings {
    * slow.
    */
   readonly separateSnapshot: boolean;
-  /** At this start the member is upgraded from the first release to the newest. */
+  /** At this start the member is upgraded from the previous release to the newest. */
   readonly upgradedAtStart: number;
 }
 
@@ -277,7 +278,7 @@ export class SimMember {
         scheduler: process,
         random: this.#random.fork().next,
       },
-      settings: { ...settings, commandVersion: this.isUpgraded ? settings.commandVersion : 1 },
+      settings: { ...settings, commandVersion: this.isUpgraded ? settings.commandVersion : sharedVersion },
       observer: {
         ...silentObserver,
         raft: (event) => this.#hooks.raftEvent(this, event),
