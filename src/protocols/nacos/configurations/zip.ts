@@ -75,7 +75,7 @@ export async function filesInZip(bytes: Uint8Array): Promise<Map<string, ZippedF
       files.set(path, { path, size, crc, method, packed: zip.subarray(start, start + compressedSize) });
     }
   } catch (error) {
-    throw error instanceof RollcallError ? error : unreadable((error as Error).message.replace(/\.$/, ""));
+    throw error instanceof RollcallError ? error : unreadable((error as Error).message.replace(/[.?]$/, ""));
   }
   return files;
 }

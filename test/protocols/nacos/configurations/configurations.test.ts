@@ -501,6 +501,13 @@ test("a changed byte, encryption, and a name in a code page are each named, and 
   expect(member.registry.keyBytes).toBe(0);
 });
 
+test("a ZIP with bytes after its end is refused in a whole sentence", async () => {
+  const { upload } = await serveConfigurations();
+  const { text } = await upload(Buffer.concat([zipOf({ "G/a": "1" }), Buffer.from("more")]));
+  expect(text).toMatch(/The ZIP cannot be read: .*extra bytes.*\w\./);
+  expect(text).not.toContain("?.");
+});
+
 async function contentsOf(zip: Uint8Array): Promise<string[]> {
   return [...(await filesInZip(zip)).values()].map((file) => String(finish(unzip(file, 1_000))));
 }
