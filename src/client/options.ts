@@ -139,7 +139,7 @@ export const optionsOf: {
     hedgeAfterMs: true,
     idempotent: true,
   },
-  elect: { namespace: true, ttlMs: true, signal: true },
+  elect: { namespace: true, ttlMs: true, version: true, signal: true },
   shutDown: { drainMs: true, shutdownMs: true, stop: true, signal: true },
 };
 

@@ -61,7 +61,12 @@ export type { Addresses } from "./memory-registry.ts";
 export type { Declaration, RegistryOptions } from "./options.ts";
 export type { Candidate, PickRequest, Policy, PolicyFunction } from "./calls/policies.ts";
 export type { HealthCheck } from "./provider/health.ts";
-export type { Registration, RegistrationEvents, RegistrationState } from "./provider/registration.ts";
+export type {
+  CloseOptions,
+  Registration,
+  RegistrationEvents,
+  RegistrationState,
+} from "./provider/registration.ts";
 export type {
   Ejection,
   Picked,
@@ -149,7 +154,9 @@ export class Registry extends EventEmitter<RegistryEvents> {
   readonly #warned = new Map<string, Registration>();
   readonly #leaderships = new Set<Leadership>();
   readonly #campaigns: Campaigns;
-  /** One for each call of `elect` that waits. */
+  /** The work that `lead` runs now. */
+  readonly #jobs = new Map<Leadership, Promise<unknown>>();
+  /** One for each call of `elect` that waits, and for each call of `lead`. */
   readonly #candidacies = new Set<object>();
   #stopping: Stopping | undefined;
   readonly #services = new Map<string, Service>();
@@ -290,6 +297,50 @@ export class Registry extends EventEmitter<RegistryEvents> {
   }
 
   /**
+   * Runs a job in only one of all processes that take part. If the leadership is lost, it waits for the job, and
+   * campaigns again. A stop waits for the job too, and only then lets the next process lead.
+   *
+   * Resolves when the job has ended by itself, or when this process stops. Rejects as `elect` does, or with what the job
+   * throws before its `signal` is aborted.
+   */
+  async lead(
+    election: string,
+    job: (leadership: Leadership) => unknown,
+    options: ElectionOptions = {},
+  ): Promise<void> {
+    if (typeof job !== "function")
+      throw new TypeError(`the job of lead must be a function; got ${typeof job}`);
+    const candidacy = {};
+    this.#begun(this.#candidacies, candidacy);
+    try {
+      while (await this.#runJob(await this.elect(election, options), job));
+    } catch (error) {
+      const isStopped = this.#closed.signal.aborted || this.#stopping !== undefined;
+      if (!isStopped || !(error instanceof RegistryError) || error.code !== "closed") throw error;
+    } finally {
+      this.#ended(this.#candidacies, candidacy);
+    }
+  }
+
+  /** Resolves with whether to campaign again. */
+  async #runJob(leadership: Leadership, job: (leadership: Leadership) => unknown): Promise<boolean> {
+    // Later than its entry in the map, because the job may stop this registry at once.
+    const running = Promise.resolve(leadership).then(job);
+    this.#jobs.set(leadership, running);
+    try {
+      await running.catch((error: unknown) => {
+        if (!leadership.signal.aborted) throw error;
+      });
+      return leadership.signal.aborted && this.#stopping?.isOver !== false;
+    } finally {
+      this.#jobs.delete(leadership);
+      // A stop keeps the leadership until the program's own step has ended.
+      await this.#stopping?.done;
+      await leadership.close();
+    }
+  }
+
+  /**
    * Lists the instances of a service once. For repeated calls of a service, `service` keeps the list up to date.
    */
   async discover(service: string, query: DiscoverQuery = {}): Promise<Discovery> {
@@ -396,6 +447,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
   /** Deregisters everything, stops all lists and watches, and closes the connections. Never rejects. */
   async close(): Promise<void> {
     this.#closed.abort(new RegistryError("closed", "this Registry was closed"));
+    for (const leadership of this.#jobs.keys()) leadership.abandon("this Registry was closed");
     const items = [...this.#registrations, ...this.#leaderships];
     await Promise.all([this.#campaigns.idle(), ...items.map((item) => item.close())]);
     for (const removal of this.#removals.values()) removal.abandon();
@@ -418,6 +470,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
     const elections = {
       idle: this.#campaigns.idle(),
       leaderships: () => [...this.#leaderships],
+      jobsEnded: () => Promise.allSettled(this.#jobs.values()),
       isWorkUnknown,
     };
     const leavers = () => this.registrations.map(({ leaver }) => leaver);

@@ -170,7 +170,7 @@ const serviceOptions: Required<Omit<ServiceOptions, "idempotent">> = {
   staleAfterMs: 60_000,
 };
 const request: ServiceRequestInit = { ...defaults, method: "POST", idempotent: true, key: "a1" };
-const election: Required<ElectionOptions> = { namespace: "default", ttlMs: 60_000, signal };
+const election: Required<ElectionOptions> = { namespace: "default", version: "v1", ttlMs: 60_000, signal };
 const watchQuery: Required<WatchQuery> = {
   namespace: "default",
   services: ["web"],

@@ -26,6 +26,8 @@ export interface ElectionOptions {
    * While the cluster is in trouble, it may take twice as long.
    */
   readonly ttlMs?: number | undefined;
+  /** The version of this program. The history shows it for each leader. */
+  readonly version?: string | undefined;
   /** Stops waiting. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -39,7 +41,8 @@ export interface ElectionParts {
 }
 
 /** The leader stops this much before its lease ends, because another process may lead from then on. */
-const safetyShareOfTtl = 0.1;
+export const safetyShareOfTtl = 0.1;
+export const electionTtlMsDefault = 10_000;
 const retryBounds = { firstMs: 100, maxMs: 5_000 };
 
 export class Leadership {
@@ -112,9 +115,9 @@ export class Leadership {
     this.#lease.dropped();
   }
 
-  /** Not for users: the work has outlasted the stop. So the next leader waits for the end of the lease. */
-  abandon(): void {
-    this.#end("the stop has reached its deadline");
+  /** Not for users: the work goes on. So the next leader waits for the end of the lease. */
+  abandon(why = "the stop has reached its deadline"): void {
+    this.#end(why);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -161,7 +164,7 @@ export async function elect(
   signal: AbortSignal,
 ): Promise<Leadership> {
   const { cluster, host } = parts;
-  const { namespace, ttlMs = 10_000 } = options;
+  const { namespace, version, ttlMs = electionTtlMsDefault } = options;
   const name = { namespace, service: `${election}:leader`, id: "leader" };
   for (let failures = 1; ; failures += 1) {
     try {
@@ -172,7 +175,7 @@ export async function elect(
         method: "PUT",
         path: exactInstancePath(name),
         headers: { "if-none-match": "*" },
-        body: { host, port: 0, ttlMs, session: randomUUID() },
+        body: { host, port: 0, version, ttlMs, session: randomUUID() },
         idempotencyKey: randomUUID(),
       });
       const leadership = new Leadership(parts, name, response);

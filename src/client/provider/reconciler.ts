@@ -69,6 +69,8 @@ interface DrainResponse {
 
 const retryBounds = { firstMs: 200, maxMs: 10_000 };
 const ttlMsDefault = 30_000;
+/** The history keeps no more. */
+const reasonChars = 256;
 
 export class Reconciler {
   readonly #parts: ReconcilerParts;
@@ -85,6 +87,7 @@ export class Reconciler {
   #resolveDrain: ((response: DrainResponse | undefined) => void) | undefined;
   #running: Promise<boolean> | undefined;
   #isAbandoned = false;
+  #removalHeaders: Readonly<Record<string, string>> = {};
   /** Ends a pause. */
   #woken = new AbortController();
   /** Ends the request that is on its way. */
@@ -143,7 +146,11 @@ export class Reconciler {
   }
 
   /** Removes the instance. Resolves as `run` does. */
-  remove(): Promise<boolean> {
+  remove(reason?: string): Promise<boolean> {
+    if (reason !== undefined)
+      this.#removalHeaders = {
+        "rollcall-reason": encodeURIComponent(String(reason).slice(0, reasonChars).toWellFormed()),
+      };
     this.#wanted.phase = "gone";
     this.#endDrainWait();
     if (this.#known.kind === "listed" && !this.#isIncarnationSafe) this.#known = { kind: "unsure" };
@@ -327,7 +334,7 @@ export class Reconciler {
   #deregister(incarnation: number): Promise<void> {
     return this.#write({
       kind: "deregister",
-      call: { method: "DELETE", query: queryString({ incarnation }) },
+      call: { method: "DELETE", headers: this.#removalHeaders, query: queryString({ incarnation }) },
       onSuccess: () => (this.#known = { kind: "absent" }),
       onError: (error) => {
         if (error.code === "superseded") this.#known = { kind: "taken" };

@@ -60,6 +60,11 @@ export interface RegistrationParts extends ReconcilerParts {
   readonly ended: (registration: Registration, removal: Removal | undefined) => void;
 }
 
+export interface CloseOptions extends CallOptions {
+  /** Why the instance leaves, for the history. */
+  readonly reason?: string | undefined;
+}
+
 /** The attempts to deregister that go on after `close` has returned false. */
 export interface Removal {
   readonly done: Promise<unknown>;
@@ -246,7 +251,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
    * Deregisters, and stops renewing. Resolves with whether the instance is certainly gone. Never rejects: if no member
    * responds in time, it goes on in the background, and the registry removes the instance when its lease ends at the latest.
    */
-  close(options: CallOptions = {}): Promise<boolean> {
+  close(options: CloseOptions = {}): Promise<boolean> {
     this.#closing ??= this.#close(options);
     return this.#closing;
   }
@@ -420,11 +425,11 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     return true;
   }
 
-  async #close({ signal, timeoutMs }: CallOptions): Promise<boolean> {
+  async #close({ signal, timeoutMs, reason }: CloseOptions): Promise<boolean> {
     const { cluster, background, renewer } = this.#parts;
     this.#stop.abort(new RegistryError("closed", `${this.#text} was closed`));
     renewer.remove(this.#renewable);
-    const removed = this.#reconciler.remove();
+    const removed = this.#reconciler.remove(reason);
     this.#lease.dropped();
     this.#state = "closed";
     const deadline = new Deadline(cluster.clock);

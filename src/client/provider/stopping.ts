@@ -2,7 +2,7 @@
  * One orderly stop. A signal and the program's handler of that signal share one stop. Its phases are:
  *
  * 1. The instances drain, and wait for their consumers.
- * 2. Their servers finish the open requests.
+ * 2. Their servers finish the open requests, and the jobs of `lead` end.
  * 3. The program does its own step.
  * 4. The instances deregister, and the leaderships are given back.
  *
@@ -60,6 +60,8 @@ export interface Elections {
   /** Resolves when no campaign has a request on its way. */
   readonly idle: Promise<unknown>;
   readonly leaderships: () => readonly Leadership[];
+  /** Resolves when the jobs that `lead` runs now have ended. Never rejects. */
+  readonly jobsEnded: () => Promise<unknown>;
   /** The program handles the signal itself. Unless it joins the stop, nothing shows when its work has ended. */
   readonly isWorkUnknown: boolean;
 }
@@ -67,6 +69,7 @@ export interface Elections {
 export const noElections: Elections = {
   idle: Promise.resolve(),
   leaderships: () => [],
+  jobsEnded: () => Promise.resolve(),
   isWorkUnknown: false,
 };
 
@@ -138,7 +141,7 @@ export class Stopping {
     const cannotDrain = leavers().filter((leaver) => !canDrain(leaver));
     const goneAtOnce = this.#deregister(cannotDrain, elections.idle);
 
-    const workFinished = this.#finishWork(leavers().filter(canDrain));
+    const workFinished = this.#finishWork(leavers().filter(canDrain), elections);
     // If phases 1 to 3 are late, they go on beside phase 4.
     await until(this.#timetable.deregisteringBegins.signal, workFinished);
     const restGone = this.#deregister(leavers());
@@ -146,6 +149,7 @@ export class Stopping {
 
     // The program may have joined with a step after phase 3.
     await this.#awaitSteps();
+    await until(this.#timetable.stopEnds.signal, elections.jobsEnded());
     await this.#endLeaderships(elections);
     this.#isOver = true;
     this.#timetable.cancel();
@@ -163,7 +167,7 @@ export class Stopping {
   }
 
   /** Phases 1 to 3. */
-  async #finishWork(leavers: readonly Leaver[]): Promise<void> {
+  async #finishWork(leavers: readonly Leaver[], { jobsEnded }: Elections): Promise<void> {
     const timetable = this.#timetable;
     const servers = [...new Set(leavers.flatMap(({ server }) => server ?? []))];
 
@@ -175,10 +179,11 @@ export class Stopping {
     if (mayGetLastCalls)
       await sleep(this.#clock, timetable.lastCallsMs, this.#skipWait.signal).catch(() => {});
 
-    // 2. Finish the open requests.
+    // 2. Finish the open requests and the jobs.
     const hasStep = [...this.#steps.keys()].some((stop) => stop !== undefined);
     const cutOff = hasStep ? timetable.stepBegins : timetable.stopEnds;
     await Promise.all(servers.map((server) => finishRequests(server, cutOff.signal)));
+    await until(cutOff.signal, jobsEnded());
 
     // 3. Run the program's steps.
     this.#requestsFinished.resolve();

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { expect, test } from "vitest";
 import { Registry } from "../../../src/client/registry.ts";
 import { startClient } from "../../support/clients/client-registry.ts";
@@ -79,4 +80,51 @@ test("waiting to lead ends with the signal, and with the client", async () => {
   await registry.close();
   expect(await waiting).toMatchObject({ code: "closed" });
   await another.close();
+});
+
+test("a stop waits for the job of lead, then runs its own step, and then lets the next process lead", async () => {
+  const { fake, registry } = await start();
+  const [begun, batch] = [Promise.withResolvers<AbortSignal>(), Promise.withResolvers<void>()];
+  const steps: string[] = [];
+  const note = (step: string) => steps.push(`${step} ${fake.get("nightly:leader", "leader")?.version}`);
+  const job = async ({ signal }: { signal: AbortSignal }) => {
+    begun.resolve(signal);
+    await batch.promise;
+    note("job");
+    signal.throwIfAborted();
+  };
+  const leading = registry.lead("nightly", job, { version: "v1" });
+  const signal = await begun.promise;
+  const stopped = registry.shutDown({ stop: () => note("stop") });
+  await registry.discover("nightly:leader");
+  expect([signal.aborted, steps]).toEqual([true, []]);
+  batch.resolve();
+  await Promise.all([leading, stopped]);
+  note("end");
+  expect(steps).toEqual(["job v1", "stop v1", "end undefined"]);
+});
+
+test("lead campaigns again after a lost leadership, and gives it back when the job fails", async () => {
+  const { fake, another } = await start();
+  let terms = 0;
+  fake.renewAfterMs = 10;
+  const leading = another.lead("nightly", async ({ signal }) => {
+    if (++terms === 2) throw new Error("no database");
+    fake.expire("nightly:leader", "leader");
+    await once(signal, "abort");
+    signal.throwIfAborted();
+  });
+  await expect(leading).rejects.toThrow("no database");
+  expect(fake.get("nightly:leader", "leader")).toBeUndefined();
+  await another.close();
+});
+
+test("closing the registry ends lead, and leaves the leadership of a running job to its lease", async () => {
+  const { fake, registry, another } = await start();
+  const begun = Promise.withResolvers<void>();
+  const leading = registry.lead("nightly", ({ signal }) => (begun.resolve(), once(signal, "abort")));
+  await begun.promise;
+  const waiting = another.lead("nightly", () => expect.unreachable());
+  await Promise.all([registry.close(), another.close(), leading, waiting]);
+  expect(fake.get("nightly:leader", "leader")).toBeDefined();
 });
