@@ -10,7 +10,8 @@ import { openRegistry } from "../instances/keep-registered.ts";
 import { Supervisor } from "../supervisor/supervisor.ts";
 
 interface Options extends DeclarationOptions {
-  readonly service: string;
+  readonly service?: string;
+  readonly singleton?: string;
   readonly id?: string;
   readonly restart?: true;
   readonly wait: number;
@@ -21,10 +22,11 @@ const waitMsDefault = 5_000;
 
 export function define(command: Command): void {
   addDeclarationOptions(
-    command.argument("<program...>").usage("--service NAME --port PORT [options] -- PROGRAM [ARGUMENTS]"),
+    command.argument("<program...>").usage("[--service NAME --port PORT] [options] -- PROGRAM [ARGUMENTS]"),
   )
-    .requiredOption("--service <name>", "the service name")
+    .option("--service <name>", "the service name (default: nothing is registered)")
     .option("--id <name>", "the instance id (default: HOST:PORT)")
+    .option("--singleton <election>", "runs the program only while this process leads that election")
     .option("--restart", "restarts the program when it exits")
     .addOption(
       new Option("--wait <time>", "how long to wait for consumers before the program is stopped")
@@ -41,20 +43,38 @@ export function define(command: Command): void {
           `error: ${taken.join(", ")} may be meant for run, or for ${program}. Write the options of run first, then --, then the program`,
         );
       const context = contextOf(command);
-      const { service, id, port, restart } = options;
-      if (port === undefined) command.error("error: --port is missing: the port that the program listens on");
       const namespace = namedNamespace(context.namespace);
-      const declaration = {
-        ...declarationOf(options),
-        namespace,
-        service,
-        ...(id !== undefined && { id }),
-        port,
+      const declaration = instanceIn(command, options, namespace);
+      const { singleton: election, release: version, ttl: ttlMs, restart } = options;
+      if (election === "") command.error("error: the name of the election is empty");
+      const singleton =
+        election === undefined
+          ? undefined
+          : { registry: openRegistry(context), election, options: { namespace, version, ttlMs } };
+      const supervised = {
+        program,
+        args,
+        declaration,
+        singleton,
+        isRestarted: restart === true,
+        waitMs: options.wait,
       };
-      const supervised = { program, args, declaration, isRestarted: restart === true, waitMs: options.wait };
       const supervisor = new Supervisor(openRegistry(context), context.connection.servers, supervised);
       throw new CommandFailure(await supervisor.run(), "");
     });
+}
+
+/** Undefined for a program that provides nothing. */
+function instanceIn(command: Command, options: Options, namespace: string | undefined) {
+  const { service, id, port, singleton } = options;
+  const declared = { ...declarationOf(options), ...(id !== undefined && { id }) };
+  if (service === undefined) {
+    const ofElection = singleton === undefined ? [] : ["version", "ttlMs"];
+    if (Object.keys(declared).every((field) => ofElection.includes(field))) return undefined;
+    command.error("error: --service is missing: the service that the program provides");
+  }
+  if (port === undefined) command.error("error: --port is missing: the port that the program listens on");
+  return { ...declared, namespace, service, port };
 }
 
 /** Without their values, which may be secrets. */
@@ -81,4 +101,8 @@ The program is registered as soon as its listed address accepts connections, and
 drains it, waits for its consumers as drain does, and then goes to the program. A second one goes to all its processes at
 once. SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are passed on. Processes that the program leaves behind are ended. The exit
 status is the program's.
-  ${rollcall} run --service web --port 8080 --restart -- node server.js`;
+  ${rollcall} run --service web --port 8080 --restart -- node server.js
+
+With --singleton, the program starts when this process is elected. If the leadership is lost, the program gets SIGTERM, and
+SIGKILL half a second later. --ttl (here by default 10s) and --version also apply to the leadership.
+  ${rollcall} run --singleton billing -- python3 billing.py`;

@@ -26,11 +26,21 @@ export class ChildProgram {
   /** The start of each of its processes at the last look, by pid. */
   #known = new Map<number, string>();
 
-  constructor(program: string, args: readonly string[]) {
-    this.#child = spawn(program, args, { stdio: "inherit", env: { ...process.env, [markName]: this.#mark } });
+  constructor(program: string, args: readonly string[], variables: Readonly<Record<string, string>> = {}) {
+    this.#child = spawn(program, args, {
+      stdio: "inherit",
+      env: { ...process.env, ...variables, [markName]: this.#mark },
+    });
     this.exited = once(this.#child, "exit").then(
       ([code, signal]) => (code as number | null) ?? 128 + constants.signals[signal as NodeJS.Signals],
     );
+  }
+
+  /** How it has ended. Undefined while it runs. */
+  get endInWords(): string | undefined {
+    const { exitCode, signalCode } = this.#child;
+    if (signalCode !== null) return `the program was killed by ${signalCode}`;
+    return exitCode === null ? undefined : `the program exited with status ${exitCode}`;
   }
 
   /** Only the program gets it, so that it can stop or reload its workers in its own order. */

@@ -5,20 +5,42 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { backoffMs } from "../../base/lib/backoff.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
+import { electionTtlMsDefault, safetyShareOfTtl } from "../../client/provider/election.ts";
 import { defaultId } from "../../client/provider/own-address.ts";
-import { RegistryError, type Declaration, type Registry } from "../../client/registry.ts";
+import {
+  RegistryError,
+  type Declaration,
+  type ElectionOptions,
+  type Leadership,
+  type Registry,
+} from "../../client/registry.ts";
 import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { note } from "../output/output.ts";
 import { failureInWords } from "../requests/refusals.ts";
 import { ChildProgram } from "./child-program.ts";
 import { awaitOpenPort } from "./open-port.ts";
+import { guardAgainstOrphans } from "./orphan-guard.ts";
 import { processTable } from "./process-table.ts";
+
+type Listing = Declaration & { readonly port: number };
+
+export interface Singleton {
+  /** Not that of the instance, whose stop would end the leadership before the program has exited. */
+  readonly registry: Registry;
+  readonly election: string;
+  readonly options: ElectionOptions;
+}
 
 export interface Supervised {
   readonly program: string;
   readonly args: readonly string[];
-  readonly declaration: Declaration & { readonly port: number };
+  /** The program gets these environment variables beside ours. */
+  readonly variables?: Readonly<Record<string, string>> | undefined;
+  /** Undefined: the program provides nothing. */
+  readonly declaration?: Listing | undefined;
+  /** The program runs only while this process leads. */
+  readonly singleton?: Singleton | undefined;
   readonly isRestarted: boolean;
   /** How long a stop waits for consumers. */
   readonly waitMs: number;
@@ -56,10 +78,10 @@ export class Supervisor {
 
   /** Returns the exit status of the program. */
   async run(): Promise<number> {
-    const { program, isRestarted } = this.#supervised;
+    const { program, isRestarted, singleton } = this.#supervised;
     for (let exits = 1; ; exits += 1) {
       const startedAt = performance.now();
-      const status = await this.#runOnce();
+      const status = await (singleton === undefined ? this.#runOnce() : this.#runAsLeader(singleton));
       if (!isRestarted || this.#stop.signal.aborted) return status;
       if (performance.now() - startedAt > restartBounds.maxMs) exits = 1;
       const pauseMs = backoffMs(exits, restartBounds);
@@ -69,12 +91,53 @@ export class Supervisor {
     }
   }
 
-  async #runOnce(): Promise<number> {
-    const { program, args } = this.#supervised;
-    const child = new ChildProgram(program, args);
+  /** Returns when the program has ended by itself or by a stop. The status is 0 if the stop comes while it waits to lead. */
+  async #runAsLeader({ registry, election, options }: Singleton): Promise<number> {
+    const { signal } = this.#stop;
+    const { program } = this.#supervised;
+    let status = 0;
+    const job = async (leadership: Leadership): Promise<void> => {
+      note(`Leading ${election}; starting ${program}.`);
+      const ownStatus = await this.#runOnce(leadership);
+      if (!leadership.signal.aborted || signal.aborted) status = ownStatus;
+      else note(`Waiting to lead ${election} again.`);
+    };
+    note(`Waiting to lead ${election}.`);
+    await registry.lead(election, job, { ...options, signal }).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+    return status;
+  }
+
+  /** Ends the program's processes before another process can lead. Returns the function to call when they have ended. */
+  #bindTo({ signal }: Leadership, child: ChildProgram): () => void {
+    const { program, singleton } = this.#supervised;
+    // The other half of the leader's margin is for late timers, and for the kill itself.
+    const graceMs = ((singleton?.options.ttlMs ?? electionTtlMsDefault) * safetyShareOfTtl) / 2;
+    const endGuard = guardAgainstOrphans(child);
+    let kill: NodeJS.Timeout | undefined;
+    const stop = (): void => {
+      kill = setTimeout(() => child.signalAll("SIGKILL"), graceMs);
+      child.signalAll("SIGTERM");
+      note(`Stopping ${program}, because ${(signal.reason as Error).message}.`);
+    };
+    signal.addEventListener("abort", stop);
+    return () => {
+      signal.removeEventListener("abort", stop);
+      clearTimeout(kill);
+      endGuard();
+    };
+  }
+
+  async #runOnce(leadership?: Leadership): Promise<number> {
+    const { program, args, variables, declaration } = this.#supervised;
+    const fencing = leadership && { FENCING_TOKEN: String(leadership.token) };
+    const child = new ChildProgram(program, args, { ...variables, ...fencing });
     this.#child = child;
+    const unbind = leadership && this.#bindTo(leadership, child);
     const ended = new AbortController();
-    void this.#register(child, AbortSignal.any([ended.signal, this.#stop.signal]));
+    if (declaration !== undefined)
+      void this.#register(declaration, child, AbortSignal.any([ended.signal, this.#stop.signal]));
     try {
       return await child.exited;
     } catch (error) {
@@ -83,7 +146,11 @@ export class Supervisor {
     } finally {
       ended.abort();
       if (this.#stop.signal.aborted) this.#hurry.abort();
-      const [killed] = await Promise.all([child.endLeftovers(leftoverGraceMs), this.#deregister()]);
+      const [killed] = await Promise.all([
+        child.endLeftovers(leftoverGraceMs),
+        this.#deregister(child.endInWords),
+      ]);
+      unbind?.();
       if (killed.length > 0)
         note(
           `Killed what ${program} left running, ${timeInWords(leftoverGraceMs)} after SIGTERM: pid ${killed.join(", ")}.`,
@@ -92,8 +159,7 @@ export class Supervisor {
   }
 
   /** Never rejects, because the program also works without a registry. */
-  async #register(child: ChildProgram, end: AbortSignal): Promise<void> {
-    const { declaration } = this.#supervised;
+  async #register(declaration: Listing, child: ChildProgram, end: AbortSignal): Promise<void> {
     const causes = new Set<string>();
     while (!end.aborted) {
       try {
@@ -119,7 +185,10 @@ export class Supervisor {
   }
 
   /** Without a drain, because the program takes no more calls. */
-  async #deregister(): Promise<void> {
+  async #deregister(reason?: string): Promise<void> {
+    // The stop waits for these removals, within its deadline.
+    for (const registration of this.#registry.registrations)
+      void registration.close({ reason, timeoutMs: clusterWaitMs });
     await this.#registry.shutDown({ signal: AbortSignal.abort() });
   }
 

@@ -37,13 +37,15 @@ interface Setup {
   readonly host?: string;
   readonly port?: number;
   readonly atTerminal?: boolean;
+  readonly provides?: boolean;
 }
 
 const local = ["--host", "127.0.0.1"];
 
 async function startRun(url: string, setup: Setup = {}) {
   const { program = node, flags = local, host = "127.0.0.1", port = await freePortRun([0]) } = setup;
-  const options = ["--service", "web", "--port", String(port), "-s", url, ...flags];
+  const instance = setup.provides === false ? [] : ["--service", "web", "--port", String(port)];
+  const options = [...instance, "-s", url, ...flags];
   const words = [process.execPath, entryPoint, "run", ...options, "--", ...program];
   const line = `exec ${words.map((word) => `'${word}'`).join(" ")}`;
   const [command = "", ...args] = setup.atTerminal === true ? ["script", "-qfec", line, "/dev/null"] : words;
@@ -287,4 +289,63 @@ test("an override outlasts a restart of run", async () => {
   expect(await (await fetch(`${url}/v1/services/web/instances?status=any`)).json()).toMatchObject({
     instances: [{ status: "down" }],
   });
+});
+
+/** Prints its pid and token. It finishes its batch when it reads a line, and ignores SIGTERM until then. */
+const job = `
+  process.on("SIGTERM", () => console.log("got SIGTERM"));
+  process.stdin.on("data", () => process.exit(3));
+  setInterval(() => {}, 1000);
+  console.log("pid " + process.pid + " token " + process.env.FENCING_TOKEN + " works");`;
+
+async function startSingleton(url: string, ttl = "10m") {
+  const flags = ["--singleton", "job", "--ttl", ttl];
+  const run = await startRun(url, { program: [process.execPath, "-e", job], flags, provides: false });
+  await run.printed("Waiting to lead job");
+  const works = async () => {
+    await run.printed(" works");
+    const [, pid, token] = /pid (\d+) token (\d+)/.exec(run.output()) ?? [];
+    return { pid: Number(pid), token: Number(token) };
+  };
+  return { ...run, works };
+}
+
+test("the next singleton starts only when the first has ended, and has a higher token (long)", async () => {
+  const { url } = await servedMember();
+  const first = await startSingleton(url);
+  const { token } = await first.works();
+  const second = await startSingleton(url);
+  first.child.kill("SIGTERM");
+  await first.printed("got SIGTERM");
+  const third = await startSingleton(url);
+  third.child.kill("SIGTERM");
+  expect([await third.exited, second.output().includes("Leading")]).toEqual([0, false]);
+  first.child.stdin.write("\n");
+  expect(await first.exited).toBe(3);
+  expect((await second.works()).token).toBeGreaterThan(token);
+});
+
+test("a singleton that loses the leadership is killed, and run campaigns again (long)", async () => {
+  const { url } = await servedMember();
+  const run = await startSingleton(url, "6s");
+  const { pid } = await run.works();
+  await fetch(`${url}/v1/services/job:leader/instances/leader`, { method: "DELETE" });
+  await run.printed("Waiting to lead job again");
+  expect(isAlive(pid)).toBe(false);
+});
+
+test("a singleton does not outlive a run that is killed", async () => {
+  const run = await startSingleton((await servedMember()).url);
+  const { pid } = await run.works();
+  run.child.kill("SIGKILL");
+  await waitFor(() => !isAlive(pid), { what: "the program has ended" });
+  expect(run.output()).not.toContain("got SIGTERM");
+});
+
+test("without a service, run registers nothing, and refuses the options of an instance", async () => {
+  const { url } = await servedMember();
+  const program = ["sh", "-c", "exit 5"];
+  expect(await (await startRun(url, { program, flags: [], provides: false })).exited).toBe(5);
+  const run = await startRun(url, { program, flags: ["--port", "80"], provides: false });
+  await run.printed("--service is missing");
 });
