@@ -412,6 +412,12 @@ const historyEvent = z.strictObject({
     .describe("The name of the token. For a login: `PERSON as TOKEN`, with the person's name and id."),
   member: memberId.optional().describe("The member that made the change."),
   lastRenewal: time.optional().describe("For an expired or suspect instance: when it was last heard."),
+  host: z
+    .string()
+    .optional()
+    .describe("The instance's host at that time. Events that 1.4.0 has recorded have none."),
+  port: z.int().optional().describe("Its port at that time."),
+  version: z.string().optional().describe("Its version at that time."),
 });
 
 export const history = z

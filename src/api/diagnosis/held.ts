@@ -2,6 +2,7 @@
 
 import { heldCauses, type HeldCause } from "../../base/lib/hold-causes.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
+import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import type { HeldJson, HistoryEventJson } from "../types.ts";
 
 const reasons: Readonly<Record<HeldCause, string>> = {
@@ -66,4 +67,16 @@ export function heldInWords(held: HeldJson, nowMs: number): string {
 export function reasonInWords({ type, at, reason, lastRenewal }: HistoryEventJson): string | undefined {
   if (type !== "suspect" || reason === undefined || lastRenewal === undefined) return reason;
   return `${reason}; last heard ${timeInWords(Math.max(0, Date.parse(at) - Date.parse(lastRenewal)))} earlier`;
+}
+
+/** Only the host for an instance without a port, such as the leader of an election. */
+export function addressInEvent({ host, port }: HistoryEventJson): string | undefined {
+  return host === undefined || !port ? host : hostAndPort({ host, port });
+}
+
+/** Such as `at 10.0.0.7:8080 with version v2`. */
+export function placeInWords(event: HistoryEventJson): string | undefined {
+  const address = addressInEvent(event);
+  const version = event.version === undefined ? "" : ` with version ${event.version}`;
+  return address === undefined ? undefined : `at ${address}${version}`;
 }

@@ -2,7 +2,7 @@ import type { Explanation, HistoryEventJson, InstanceJson, Json } from "../../ap
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { isCausedByChecks, remarkOn } from "../../api/diagnosis/service.ts";
 import { remarksOnChecks } from "../../api/diagnosis/checks.ts";
-import { causesInWords, heldInWords } from "../../api/diagnosis/held.ts";
+import { causesInWords, heldInWords, placeInWords } from "../../api/diagnosis/held.ts";
 import { percentInWords, sharesOf, type VersionShare } from "../../api/diagnosis/split.ts";
 import type { Command } from "commander";
 import { queryString, servicePath } from "../../client/cluster/paths.ts";
@@ -119,11 +119,14 @@ const columns: readonly Column<Explanation>[] = [
 /** Instances that are no longer registered, each with its last event. */
 function gone(events: readonly HistoryEventJson[], present: ReadonlySet<string>): readonly Explanation[] {
   const rows = new Map<string, Explanation>();
-  for (const { id, type, at, reason, by } of events) {
+  for (const event of events) {
+    const { id, type, at, reason, by } = event;
     if (id === undefined || present.has(id) || rows.has(id)) continue;
     const why = [reason, by === undefined ? undefined : `by ${by}`].filter((part) => part !== undefined);
     const when = `${type} ${timeInWords(Date.now() - Date.parse(at))} ago`;
-    rows.set(id, { id, returned: false, reasons: [[when, ...why].join(": ")] });
+    const place = placeInWords(event);
+    const reasons = [[when, ...why].join(": "), ...(place === undefined ? [] : [`it ran ${place}`])];
+    rows.set(id, { id, returned: false, reasons });
   }
   return [...rows.values()];
 }

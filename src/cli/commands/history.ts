@@ -1,5 +1,5 @@
 import type { HistoryEventJson, Json, RecentEvent } from "../../api/types.ts";
-import { reasonInWords } from "../../api/diagnosis/held.ts";
+import { addressInEvent, reasonInWords } from "../../api/diagnosis/held.ts";
 import { timeInWords, toTheSecond } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
@@ -91,6 +91,8 @@ const columns: readonly Column<HistoryEventJson>[] = [
   { title: "BY", of: ({ by }) => by },
   { title: "THROUGH", of: ({ member }) => member },
   { title: "REVISION", of: ({ revision }) => revision, isWide: true },
+  { title: "ADDRESS", of: addressInEvent },
+  { title: "VERSION", of: ({ version }) => version },
 ];
 
 /** With its service, if the events of all services are listed. */
@@ -102,5 +104,5 @@ function instanceIn({ service, id }: HistoryEventJson & Partial<RecentEvent>): s
 const help = `
 Instances that left last night:
   ${rollcall} history --since 12h --type expired --type deregistered
-A service keeps its newest 200 events, or fewer if all services together have more than about 50,000. An empty service is
+A service keeps its newest 200 events, or fewer if all services together have more than about 45,000. An empty service is
 forgotten after a day.`;

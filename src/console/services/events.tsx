@@ -1,7 +1,7 @@
 /** One event of a service or an instance, in a line. */
 
 import type { ComponentChildren } from "preact";
-import { reasonInWords } from "../../api/diagnosis/held.ts";
+import { placeInWords, reasonInWords } from "../../api/diagnosis/held.ts";
 import type { HistoryEventJson } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { Mark, type Sign } from "../components/marks.tsx";
@@ -19,6 +19,8 @@ export function EventRow(props: {
     event.type === "check"
       ? reasonInWords(event)?.replace(/^\w+ -> (?:up|down): /, "")
       : reasonInWords(event);
+  const hasLeft = event.type === "expired" || event.type === "deregistered";
+  const place = hasLeft ? placeInWords(event) : undefined;
   return (
     <li>
       <time dateTime={at} title={new Date(at).toLocaleString()}>
@@ -27,7 +29,9 @@ export function EventRow(props: {
       <Mark sign={signOf(event)} />
       <span>
         <strong>{children}</strong> {id === undefined ? "changed" : wordOf(event).toLowerCase()}
-        <span class="quiet">{[reason, by && `by ${by}`].filter(Boolean).map((why) => `, ${why}`)}</span>
+        <span class="quiet">
+          {[reason, by && `by ${by}`, place && `it ran ${place}`].filter(Boolean).map((why) => `, ${why}`)}
+        </span>
       </span>
     </li>
   );

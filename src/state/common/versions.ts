@@ -174,6 +174,10 @@ export const ruleVersions = {
   deletedLocks: 11,
   /** The heartbeats of agents count only for nodes that are alive. */
   heartbeatsOfLiving: 11,
+  /** A line of history has the address and the version of its instance. */
+  placesInHistories: 11,
+  /** A deregistration may say why. */
+  reasonsToLeave: 11,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -248,7 +248,7 @@ function commandFields(command: Command): readonly unknown[] {
       return [
         keyFields(command),
         command.incarnation,
-        ...upToLastSet([command.isDisconnect ?? null, command.afterMs ?? null]),
+        ...upToLastSet([command.isDisconnect ?? null, command.afterMs ?? null, command.reason ?? null]),
       ];
     case "expire":
       return command.decisions === undefined ? [] : decisionsFields(command.decisions);
@@ -439,6 +439,7 @@ function readDeregister(fields: FieldReader): Deregister {
     incarnation: fields.integerOrNull(),
     ...(isSet(fields) && fields.boolean() && { isDisconnect: true }),
     ...(isSet(fields) && { afterMs: fields.integer(0) }),
+    ...(isSet(fields) && { reason: fields.text() }),
   };
 }
 

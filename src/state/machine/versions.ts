@@ -9,6 +9,7 @@ type Needs<Of> = { readonly [Name in Rule]?: (command: Of) => boolean };
 /** Only the rules after `sharedVersion`. */
 const needs: { readonly [Kind in CommandKind]?: Needs<Extract<Command, { kind: Kind }>> } = {
   patch: { lastingDecisions: ({ changes }) => changes.drainedUntil !== undefined },
+  deregister: { reasonsToLeave: ({ reason }) => reason !== undefined },
   reportChecks: { heartbeatsOfLiving: ({ unlessCritical }) => unlessCritical === true },
 };
 

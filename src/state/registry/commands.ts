@@ -101,6 +101,8 @@ export interface Deregister extends InstanceKey {
   readonly isDisconnect?: true;
   /** For a disconnect: the instance leaves after this time, unless it returns or a hold keeps it. */
   readonly afterMs?: number;
+  /** For the history. */
+  readonly reason?: string;
 }
 
 /** A reason why Rollcall may not hear living providers. */

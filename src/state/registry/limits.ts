@@ -57,7 +57,7 @@ export const registryLimits = {
   idempotencyKeyChars: 64,
   /** History entries kept for each service. */
   historyPerService: 200,
-  /** The histories of all services together, as `bytesOfLine` counts them: about 50,000 lines. */
+  /** The histories of all services together, as `bytesOfLine` counts them: about 45,000 lines. */
   historyBytes: 16 * 1024 * 1024,
   /** By how much one entry shortens histories that an earlier release has left larger than that. */
   historyBytesTidiedPerEntry: 512 * 1024,

@@ -82,6 +82,8 @@ export interface HistoryEvent {
   readonly member: string | null;
   /** For an expiry or a suspicion: when the lease was last renewed, by the clock of `at`. */
   readonly lastRenewal: number | null;
+  /** Where the instance ran. Null for a change of the service itself, and before the rule `placesInHistories`. */
+  readonly place: { readonly host: string; readonly port: number; readonly version: string | null } | null;
 }
 
 export interface HistoryQuery {

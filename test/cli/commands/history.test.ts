@@ -1,4 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { ownAddress } from "../../../src/client/provider/own-address.ts";
+import { Registry } from "../../../src/client/registry.ts";
+import { versionBefore } from "../../../src/state/common/versions.ts";
 import { rollcall } from "../commands.ts";
 import { fakeApi } from "../fake-api.ts";
 import { servedMember } from "../served-member.ts";
@@ -64,4 +67,42 @@ test("--since takes a time as it is printed, and without a zone it is UTC", asyn
     const { printed } = await rollcall("history", "--since", since, "-o", "json", "-s", url);
     expect(JSON.parse(printed)).toMatchObject({ events: [{ revision: 9 }] });
   }
+});
+
+test("history and explain say where an instance ran, and why it left", async () => {
+  const { url } = await servedMember();
+  await rollcall("register", "web/a1", ...address, "--version", "v2", "-s", url);
+  const leave = (reason: string) =>
+    fetch(`${url}/v1/services/web/instances/a1`, {
+      method: "DELETE",
+      headers: { "rollcall-reason": reason },
+    });
+  expect((await leave("a".repeat(257))).status).toBe(400);
+  await leave("disk%20is 100% full");
+  expect((await rollcall("history", "web", "-s", url)).printed).toMatch(
+    /\tderegistered\ta1\tdisk is 100% full\t.*\t10\.0\.0\.1:80\tv2\n/,
+  );
+  expect((await rollcall("explain", "web", "-s", url)).printed).toContain(
+    "disk is 100% full; it ran at 10.0.0.1:80 with version v2",
+  );
+});
+
+test("the history names the host and the version of each past leader", async () => {
+  const { url } = await servedMember();
+  await using registry = new Registry({ servers: url, deregisterOnExit: false, timeoutMs: 60_000 });
+  for (const version of ["v1", "v2"]) await registry.lead("job", () => {}, { version });
+  const { printed } = await rollcall("history", "job:leader", "--type", "deregistered", "-s", url);
+  const host = await ownAddress([url]);
+  expect(printed.match(/\S+\tv\d$/gm)).toEqual([`${host}\tv2`, `${host}\tv1`]);
+});
+
+test("beside a member of 1.4.0, an instance that gives a reason leaves, and the history stays as it was", async () => {
+  const { url, member } = await servedMember();
+  member.commandVersion = versionBefore("reasonsToLeave");
+  await using registry = new Registry({ servers: url, deregisterOnExit: false, timeoutMs: 60_000 });
+  const self = await registry.register({ service: "web", id: "a1", host: "10.0.0.1" });
+  expect(await self.close({ reason: "moved" })).toBe(true);
+  const { printed } = await rollcall("history", "web", "-s", url);
+  expect(printed).toContain("deregistered");
+  expect(printed).not.toMatch(/moved|10\.0\.0\.1/);
 });

@@ -349,3 +349,12 @@ test("without a service, run registers nothing, and refuses the options of an in
   const run = await startRun(url, { program, flags: ["--port", "80"], provides: false });
   await run.printed("--service is missing");
 });
+
+test("the history says how the program has ended", async () => {
+  const { url, serverPid, exited } = await startRegistered();
+  kill(await serverPid());
+  expect(await exited).toBe(137);
+  expect((await rollcall("history", "web", "-s", url)).printed).toContain(
+    "the program was killed by SIGKILL",
+  );
+});

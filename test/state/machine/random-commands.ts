@@ -190,6 +190,7 @@ const deregister = fc.record(
     incarnation: rarely(revision),
     isDisconnect: fc.constant(true as const),
     afterMs: fc.constantFrom(0, 250),
+    reason: fc.constant("the program was killed by SIGKILL"),
   },
   { requiredKeys: ["kind", "key", "incarnation"] },
 );

@@ -46,7 +46,7 @@ test("the history tells who changed an instance, and why it was removed", () => 
 
 function line(revision: number, type: string, more: object): object {
   const empty = { id: "a", incarnation: 1, reason: null, by: null, member: "n1", lastRenewal: null };
-  return { ...empty, revision, type, ...more };
+  return { ...empty, place: expect.objectContaining({ version: null }) as object, revision, type, ...more };
 }
 
 test("the history can be read by id and in pages, newest first", () => {

@@ -1,12 +1,18 @@
 /** One instance: register, read, change, drain, deregister. */
 
+import type { IncomingMessage } from "node:http";
+import { unescape as percentDecoded } from "node:querystring";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Json } from "../../../api/types.ts";
+import { hasAtMost } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyInPath, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { notAsked } from "../../../serving/clients/polling.ts";
+import { invalidArgument } from "../../../serving/input/invalid.ts";
+import { isInForce } from "../../../state/common/versions.ts";
+import { registryLimits } from "../../../state/registry/limits.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";
@@ -16,6 +22,7 @@ import {
   ifAbsentHeader,
   ifMatchHeader,
   preconditions,
+  type RequestHeader,
 } from "../../../serving/listeners/http/preconditions.ts";
 import { changedJson, registeredJson, singleInstanceJson, tagOf } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
@@ -97,6 +104,21 @@ export const patch: Endpoint = write({
   },
 });
 
+/** Not a parameter, because a member of 1.4.0 would refuse that, and the instance would stay. */
+const reasonHeader: RequestHeader = {
+  name: "Rollcall-Reason",
+  description: `Why the instance leaves, for the history: up to ${registryLimits.reasonChars} characters, percent-encoded. It is not kept while the cluster has a member of 1.4.0.`,
+};
+
+function reasonIn({ headers }: IncomingMessage): string | undefined {
+  const given = headers["rollcall-reason"];
+  if (typeof given !== "string" || given === "") return undefined;
+  const reason = percentDecoded(given);
+  if (hasAtMost(registryLimits.reasonChars, reason)) return reason;
+  const detail = `must have at most ${registryLimits.reasonChars} characters`;
+  throw invalidArgument([{ pointer: reasonHeader.name, detail }]);
+}
+
 export const deregister: Endpoint = write({
   id: "deregisterInstance",
   policy: policies.keepInstance,
@@ -106,12 +128,16 @@ export const deregister: Endpoint = write({
     "Deregister an instance. Without `incarnation`, the leader of an election stays listed as `down` until its lease ends.",
   params,
   query: { incarnation },
+  headers: [reasonHeader],
   body: noBody,
   responses: [{ status: 200, description: "The instance is gone.", schema: schemas.deregistered }],
   errors: ["not_registered", "superseded"],
   handle: async (call) => {
     const { incarnation = null } = call.query;
-    const { revision } = await call.write({ kind: "deregister", ...keyInPath(call), incarnation });
+    const reason = reasonIn(call.exchange.request);
+    // During an upgrade the instance must still leave.
+    const why = reason !== undefined && isInForce("reasonsToLeave", call.caller.view) && { reason };
+    const { revision } = await call.write({ kind: "deregister", ...keyInPath(call), incarnation, ...why });
     return json(200, { revision });
   },
 });

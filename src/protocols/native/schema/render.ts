@@ -134,6 +134,9 @@ export function historyJson(event: HistoryEvent): HistoryEventJson {
     by: event.by ?? undefined,
     member: event.member ?? undefined,
     lastRenewal: event.lastRenewal === null ? undefined : rfc3339(event.lastRenewal),
+    host: event.place?.host,
+    port: event.place?.port,
+    version: event.place?.version ?? undefined,
   };
 }
 

@@ -272,6 +272,7 @@ function announce(
     // People read wall clocks. This is the clock of the member that brought the command, minus the cluster time since
     // then.
     lastRenewal: lastRenewal === undefined ? null : envelope.at - (state.now - lastRenewal),
+    place: instance === undefined ? null : placeOf(state, instance),
   };
   if (isOneRecord) {
     // The record of an instance has no room for a previous one.
@@ -286,6 +287,11 @@ function announce(
   const own = new HistoryLine(service.namespace, service.name, line);
   state.changed.put(own);
   state.histories.add(service, own);
+}
+
+function placeOf({ counters }: RegistryState, { declared }: Instance): HistoryEvent["place"] {
+  const { host, port, version } = declared;
+  return isInForce("placesInHistories", counters) ? { host, port, version } : null;
 }
 
 function authorOf({ counters }: RegistryState, { by, origin }: Context["envelope"]): string | null {

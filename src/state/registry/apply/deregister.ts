@@ -3,9 +3,13 @@
  * gets a short deadline instead, which a hold can keep.
  */
 
+import { hasAtMost } from "../../../base/lib/characters.ts";
+import { failure } from "../../common/failure.ts";
 import { isInForce } from "../../common/versions.ts";
 import type { Registration } from "../data/registration.ts";
 import type { RegistryResult, Deregister } from "../commands.ts";
+import { tooLong } from "../declaration.ts";
+import { registryLimits } from "../limits.ts";
 import { deposedReason, deposedSession, disconnectReason, isElection } from "../model.ts";
 import { changeInstance, notRegistered, removeInstance, type Context } from "./change.ts";
 import { lastRenewalOf } from "./keep-alive.ts";
@@ -17,10 +21,12 @@ export function applyDeregister(context: Context, command: Deregister): Registry
   if (registration === null) return deregisterRemoved(context, command);
   const refused = checkIncarnation(registration, command.incarnation);
   if (refused !== null) return refused;
-  const { afterMs, isDisconnect = false } = command;
+  const { afterMs, isDisconnect = false, reason = null } = command;
+  if (reason !== null && !hasAtMost(registryLimits.reasonChars, reason))
+    return failure("invalid_argument", tooLong("reason", registryLimits.reasonChars));
   if (mayStillLead(context, registration, command)) depose(context, registration);
   else if (afterMs === undefined || registration.instance.suspect || !registration.instance.hasLease)
-    removeDeregistered(context, registration, isDisconnect);
+    removeDeregistered(context, registration, isDisconnect, reason);
   else {
     registration.suspicion = {
       cause: "disconnect",
@@ -70,10 +76,11 @@ export function removeDeregistered(
   context: Context,
   registration: Registration,
   isDisconnect: boolean,
+  reason: string | null = null,
 ): void {
   removeInstance(context, registration, "deregistered", {
     type: "deregistered",
-    reason: isDisconnect ? disconnectReason : null,
+    reason: isDisconnect ? disconnectReason : reason,
     mayReturn: isDisconnect,
   });
 }

@@ -17,8 +17,11 @@ export interface HistoryEntry {
 }
 
 /** About how much memory a line takes: the same on every member. */
-export function bytesOfLine({ id, reason, by, member }: HistoryEvent): number {
-  return 256 + (id?.length ?? 0) + (reason?.length ?? 0) + (by?.length ?? 0) + (member?.length ?? 0);
+export function bytesOfLine({ id, reason, by, member, place }: HistoryEvent): number {
+  const placeBytes = place === null ? 0 : 48 + place.host.length + (place.version?.length ?? 0);
+  return (
+    256 + placeBytes + (id?.length ?? 0) + (reason?.length ?? 0) + (by?.length ?? 0) + (member?.length ?? 0)
+  );
 }
 
 /** A line with a record of its own, as entries before version 5 of the commands make it. */
@@ -49,8 +52,9 @@ export class HistoryLine extends Recorded implements HistoryEntry {
 
 /** Everything but the revision: records have it in their key. */
 export function historyFields(line: HistoryEvent): readonly unknown[] {
-  const { at, type, id, incarnation, reason, by, member, lastRenewal } = line;
-  return [at, type, id, incarnation, reason, by, member, lastRenewal];
+  const { at, type, id, incarnation, reason, by, member, lastRenewal, place } = line;
+  const fields = [at, type, id, incarnation, reason, by, member, lastRenewal];
+  return place === null ? fields : [...fields, place.host, place.port, place.version];
 }
 
 export function readHistoryEvent(revision: number, fields: FieldReader): HistoryEvent {
@@ -64,6 +68,9 @@ export function readHistoryEvent(revision: number, fields: FieldReader): History
     by: fields.textOrNull(),
     member: fields.textOrNull(),
     lastRenewal: fields.integerOrNull(),
+    place: fields.hasMore()
+      ? { host: fields.text(), port: fields.integer(), version: fields.textOrNull() }
+      : null,
   };
 }
 
