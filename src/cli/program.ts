@@ -144,7 +144,7 @@ const occasional: Groups = {
       load: () => import("./commands/holds.ts"),
     },
     wait: {
-      summary: "waits until a member is ready or can be stopped, or there is a leader",
+      summary: "waits for a member, a leader, or instances of a service",
       load: () => import("./commands/wait.ts"),
     },
     check: {

@@ -40,7 +40,6 @@ const unused: Readonly<Record<string, readonly Global[]>> = {
   transfer: namespace,
   holds: namespace,
   "holds release": [],
-  wait: namespace,
   check: namespace,
   backup: namespace,
   dev: [...local, "output"],

@@ -72,6 +72,7 @@ export const moreExamples: Readonly<Record<string, readonly string[]>> = {
   run: [`--service web --port 1 ${checked} -- true`],
   split: ["web v7=5 --create", "web"],
   settings: [`web ${checked}`, "new --create"],
+  wait: ["up web --for 1ms"],
   dev: ["--from one.backup"],
 };
 

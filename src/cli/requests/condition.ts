@@ -23,12 +23,20 @@ export const conditions = {
 } as const;
 export type Condition = keyof typeof conditions;
 
-export function addConditionArguments(command: Command): Command {
+/** `up` is a condition only of `wait`. */
+export function addConditionArguments(command: Command, { hasUp = false } = {}): Command {
+  const choices = [...Object.keys(conditions), ...(hasUp ? ["up"] : [])];
   const meanings =
     "ready: a member is ready. leader: it knows a leader. can-stop: the others would go on without the member";
-  return command
-    .addArgument(new Argument("<ready|leader|can-stop>", meanings).choices(Object.keys(conditions)))
-    .argument("[member]", "for can-stop: the member to stop (default: the only one in --server)");
+  const member = "for can-stop: the member to stop (default: the only one in --server)";
+  const condition = new Argument(
+    `<${choices.join("|")}>`,
+    hasUp ? `${meanings}. up: instances are up` : meanings,
+  );
+  command.addArgument(condition.choices(choices));
+  return hasUp
+    ? command.argument("[name]", `${member}. For up: the service`)
+    : command.argument("[member]", member);
 }
 
 /** A member that is silent for longer is not ready, milliseconds. */

@@ -126,6 +126,7 @@ export function instancesOf(
   filter: {
     readonly status: string;
     readonly tag?: readonly string[] | undefined;
+    readonly version?: string | undefined;
     readonly consistency?: "linearizable";
   } = { status: "any" },
 ): Promise<Json<"discovered">> {
