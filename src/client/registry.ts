@@ -7,6 +7,7 @@
 import "./lib/needed-node.ts";
 import { randomUUID } from "node:crypto";
 import { EventEmitter } from "node:events";
+import { hasLoopbackHost, isLoopbackHost } from "../base/lib/host-and-port.ts";
 import { serverUrls } from "../base/lib/server-urls.ts";
 import type { Attempt } from "./calls/attempt.ts";
 import { backgroundClock, clock as systemClock, type Clock } from "./lib/clock.ts";
@@ -256,6 +257,16 @@ export class Registry extends EventEmitter<RegistryEvents> {
       name,
       { ...given, host, port, scheme },
     );
+    if (
+      given.host === undefined &&
+      isLoopbackHost(address?.host ?? "") &&
+      !this.#servers.every(hasLoopbackHost)
+    )
+      warn(
+        "LOOPBACK",
+        registration,
+        `listens only on loopback, so other machines cannot call it. Let its server listen on 0.0.0.0, or give register the option host: "${host}" if all its consumers are on this machine`,
+      );
     this.#passEventsOn(registration);
     this.#begun(this.#registrations, registration);
     try {

@@ -37,7 +37,11 @@ export function hostOfUrl(url: string | URL): string {
 
 /** Whether the URL leads to the machine that connects to it. */
 export function hasLoopbackHost(url: string | URL): boolean {
-  return /^(localhost|127(\.\d+){3}|::1)$/.test(hostOfUrl(url));
+  return isLoopbackHost(hostOfUrl(url));
+}
+
+export function isLoopbackHost(host: string): boolean {
+  return /^(localhost|127(\.\d+){3}|::1)$/.test(host);
 }
 
 /** The URL of the same port for a client with TLS. A port that takes both is advertised with `http://`. */

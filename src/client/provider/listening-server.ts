@@ -99,7 +99,7 @@ function watchClose(server: ListeningServer): Set<CloseListener> {
   const leave = (): Promise<unknown> | undefined => {
     if (listeners.size === 0) return undefined;
     process.emitWarning(
-      "a registered server was closed without a drain, so calls to it can fail. Stop it with `await registry.shutDown()` instead",
+      "a registered server was closed without a drain, so calls to it can fail. Stop it with `await registry.shutDown()` instead. In NestJS, remove enableShutdownHooks()",
       { code: "ROLLCALL_NOT_DRAINED" },
     );
     const left = Promise.all([...listeners].map((listener) => listener()));

@@ -15,13 +15,13 @@
 import { EventEmitter, setMaxListeners } from "node:events";
 import type { GivenName } from "../cluster/paths.ts";
 import { RegistryError } from "../errors.ts";
-import { endsWithin, sleep } from "../lib/clock.ts";
+import { endsWithin, sleep, type Clock } from "../lib/clock.ts";
 import { soon } from "../lib/timers.ts";
 import { Deadline, until } from "../lib/waiting.ts";
 import { isRefusal, Trouble } from "../refusals.ts";
-import type { CallOptions, DeclarationChange, Instance, RegisterResponse } from "../types.ts";
+import type { CallOptions, DeclarationChange, Instance, InstanceStatus, RegisterResponse } from "../types.ts";
 import { awaitConsumers, warnOfConsumers } from "./drain.ts";
-import { checkEveryMs, healthStatus, warmUp, type HealthCheck } from "./health.ts";
+import { askHealth, checkEveryMs, warmUp, type HealthCheck } from "./health.ts";
 import { Lease } from "./lease.ts";
 import { onClosing, type ListeningServer } from "./listening-server.ts";
 import { keepPresence } from "./presence.ts";
@@ -95,6 +95,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   #started: ((error?: RegistryError) => void) | undefined;
   /** The instance was just registered, and a change that came meanwhile is still to be sent. */
   #isCatchingUp = false;
+  #isHealthFailing = false;
   #presence = new AbortController();
   readonly #stop = new AbortController();
   #closing: Promise<boolean> | undefined;
@@ -203,7 +204,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   async start({ signal, timeoutMs }: CallOptions): Promise<void> {
     const { health, cluster } = this.#parts;
     const stop = signal ? AbortSignal.any([this.#stop.signal, signal]) : this.#stop.signal;
-    if (health !== undefined) this.#wanted.health = await until(stop, healthStatus(health, cluster.clock));
+    if (health !== undefined) this.#wanted.health = await until(stop, this.#askHealth(health, cluster.clock));
     stop.throwIfAborted();
     const first = new Promise<RegistryError | undefined>((resolve) => (this.#started = resolve));
     void this.#reconciler.run(timeoutMs);
@@ -380,11 +381,22 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     this.#state = "superseded";
   }
 
+  /** Warns of the first failure in a row. The error stays in this process, because it may have a password. */
+  async #askHealth(health: HealthCheck, clock: Clock): Promise<InstanceStatus> {
+    const { status, failure } = await askHealth(health, clock);
+    if (failure !== undefined && !this.#isHealthFailing && !this.#stop.signal.aborted)
+      process.emitWarning(`${this.#text} is down, because its health function has failed: ${failure}`, {
+        code: "ROLLCALL_HEALTH_FAILED",
+      });
+    this.#isHealthFailing = failure !== undefined;
+    return status;
+  }
+
   /** Never rejects. */
   async #followHealth(health: HealthCheck): Promise<void> {
     const { clock } = this.#parts.background;
     const { signal } = this.#stop;
-    const ask = async () => (this.#wanted.health = await healthStatus(health, clock));
+    const ask = async () => (this.#wanted.health = await this.#askHealth(health, clock));
     const endsAt = clock.now() + warmUp.forMs;
     while (this.#wanted.health !== "up" && clock.now() < endsAt && !signal.aborted) {
       const before = this.#wanted.health;
