@@ -125,9 +125,7 @@ export class MemoryRegistry implements Transport {
     const url = new URL(path, "http://memory");
     const given = JSON.parse(String(body ?? "{}")) as Json;
     if (url.pathname === "/v1/renewals") return this.#renewals(given);
-    const pattern = /^\/v1(?:\/namespaces\/([^/]+))?\/services\/([^/]+)\/instances(?:\/([^/]+)(\/drain)?)?$/;
-    const [, namespace = "default", service, id, drain] =
-      pattern.exec(decodeURIComponent(url.pathname)) ?? [];
+    const { namespace, service, id, isDrain } = instanceIn(url.pathname);
     if (service === undefined) return problem(404, "not_found", `a registry in memory has no ${path}`);
     if (id === undefined) return this.#list(namespace, service, url.searchParams, signal);
     const stored = this.#instances.get(instancePath({ namespace, service, id }));
@@ -150,7 +148,7 @@ export class MemoryRegistry implements Transport {
     switch (method) {
       case "PATCH":
       case "POST": {
-        const change = drain === undefined ? given : { status: "draining" };
+        const change = isDrain ? { status: "draining" } : given;
         const metadata = { ...stored.instance.metadata, ...(change as DeclarationChange).metadata };
         const instance = { ...stored.instance, ...change, metadata, revision: this.revision + 1 };
         this.#store({ ...stored, instance });
@@ -330,7 +328,15 @@ export class MemoryRegistry implements Transport {
   }
 }
 
-function problem(status: number, code: string, detail: string): Outcome {
+/** The names in an encoded path. `service` is undefined unless it is the path of a list or an instance. */
+export function instanceIn(path: string) {
+  const pattern = /^\/v1(?:\/namespaces\/([^/]+))?\/services\/([^/]+)\/instances(?:\/([^/]+)(\/drain)?)?$/;
+  const [, namespace = "default", service, id, drain] =
+    pattern.exec(path)?.map((part) => part && decodeURIComponent(part)) ?? [];
+  return { namespace, service, id, isDrain: drain !== undefined };
+}
+
+export function problem(status: number, code: string, detail: string): Outcome {
   const retryable = status >= 500;
   return {
     status,

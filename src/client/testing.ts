@@ -2,7 +2,7 @@
  * A registry for tests: any number of members on 127.0.0.1 that respond over HTTP, with one state behind them.
  * A test registers and removes instances, kills members, and tells them to misbehave.
  *
- * It has no consensus, no leases that run out, and no validation.
+ * It has no consensus, no leases that run out, no splits and no history. `startMember` starts a real member.
  */
 
 import "./lib/needed-node.ts";
@@ -14,8 +14,11 @@ import {
   type ServerResponse,
 } from "node:http";
 import type { AddressInfo } from "node:net";
-import { MemoryRegistry } from "./memory-registry.ts";
+import { MemoryRegistry, problem } from "./memory-registry.ts";
 import type { MemberRequest } from "./cluster/transport.ts";
+import { requestFault } from "./test-validation.ts";
+
+export { startMember, type TestMember, type TestMemberOptions } from "./test-member.ts";
 
 /** A request that a member has received. */
 export interface Received {
@@ -121,6 +124,9 @@ export class TestRegistry extends MemoryRegistry {
       response.end(typeof wish.body === "string" ? wish.body : JSON.stringify(wish.body));
       return;
     }
+    const fault = requestFault(received.method, url.pathname, received.body);
+    if (fault !== null)
+      return void response.writeHead(400).end(JSON.stringify(problem(400, "invalid_argument", fault).body));
     const gone = new AbortController();
     // A member that is killed does not notify the others that its clients are gone.
     response.once("close", () => this.#servers.has(member) && gone.abort());
