@@ -515,7 +515,7 @@ test("every field that is wrong is told once", async () => {
 test.each([
   [["statsu"], /Did you mean status\?/],
   [["--sever", "x", "status"], /there is no option --sever. Did you mean --server\?/],
-  [["wait"], /'ready\|leader\|can-stop'\nIts arguments and options: \.\/scripts\/rollcall help wait/],
+  [["wait"], /'ready\|leader\|can-stop\|up'\nIts arguments and options: \.\/scripts\/rollcall help wait/],
   [["heartbeat"], /Did you mean renew, register --keep, or run\?/],
   [["discover", "web"], /Did you mean instances SERVICE\?/],
   [["uncordon"], /Did you mean undrain\?/],

@@ -17,6 +17,6 @@ test("a misspelt option is an error that lists the right ones", async () => {
     "Did you mean service?",
   );
   await expect(registry.elect("nightly", misspelt("lease"))).rejects.toThrow(
-    "elect has no option lease. Its options are namespace, ttlMs, signal.",
+    "elect has no option lease. Its options are namespace, ttlMs, version, signal.",
   );
 });

@@ -170,8 +170,8 @@ test("a member that is cut off is left for another, and its answer counts only w
 
 test("a query is sent as the API spells it", async () => {
   const { fake, registry } = await start(1);
-  await registry.discover("echo", {
-    namespace: "team a",
+  await registry.discover("echo a", {
+    namespace: "team@a",
     status: ["up", "starting"],
     tags: ["x&y"],
     metadata: { "k=": "v" },
@@ -179,7 +179,7 @@ test("a query is sent as the API spells it", async () => {
     limit: 3,
   });
   const [seen] = fake.received;
-  expect(seen?.path).toBe("/v1/namespaces/team a/services/echo/instances");
+  expect(seen?.path).toBe("/v1/namespaces/team@a/services/echo a/instances");
   const sent = [...(seen?.query ?? [])].toSorted((left, right) => (String(left) < String(right) ? -1 : 1));
   expect(sent).toEqual([
     ["limit", "3"],
