@@ -54,7 +54,7 @@ test("rollcall usage lists the largest first, and keys by the first part of thei
     "service\tdefault/web\t1\t\t1 KiB",
     "etcd\t/jobs/*\t\t4500\t1.2 MiB",
     "zookeeper\t/dubbo/*\t\t1\t294 B",
-    "history\t*\t\t\t264 B",
+    "history\t*\t\t\t320 B",
   ]);
 });
 
