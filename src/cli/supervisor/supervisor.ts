@@ -119,7 +119,7 @@ export class Supervisor {
     const stop = (): void => {
       kill = setTimeout(() => child.signalAll("SIGKILL"), graceMs);
       child.signalAll("SIGTERM");
-      note(`Stopping ${program}, because ${(signal.reason as Error).message}.`);
+      note(`Stopping ${program}, because ${(signal.reason as RegistryError).detail}.`);
     };
     signal.addEventListener("abort", stop);
     return () => {

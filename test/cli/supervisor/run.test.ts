@@ -332,6 +332,7 @@ test("a singleton that loses the leadership is killed, and run campaigns again (
   await fetch(`${url}/v1/services/job:leader/instances/leader`, { method: "DELETE" });
   await run.printed("Waiting to lead job again");
   expect(isAlive(pid)).toBe(false);
+  expect(run.output()).toContain("because the leadership of job:leader is over");
 });
 
 test("a singleton does not outlive a run that is killed", async () => {
