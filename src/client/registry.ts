@@ -77,7 +77,8 @@ export type {
   ServiceState,
 } from "./discovery/service.ts";
 export type { Attempt } from "./calls/attempt.ts";
-export type { BroadcastResult, CallDefaults, ServiceRequestInit } from "./calls/service-calls.ts";
+export type { BroadcastResult, CallDefaults } from "./calls/call.ts";
+export type { ServiceRequestInit } from "./calls/fetch-request.ts";
 export type { TlsOptions, Token } from "./cluster/transport.ts";
 export type {
   AnswerSource,

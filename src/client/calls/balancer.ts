@@ -137,10 +137,10 @@ export class Balancer {
   }
 
   /** Returns for how long this ejects the target, milliseconds; 0 if it does not. */
-  finished(target: Target, outcome: RequestOutcome, tookMs: number): number {
+  finished(target: Target, outcome: RequestOutcome, tookMs: number, status: number | null = null): number {
     const now = this.#clock.now();
     const wasEjected = target.isEjected(now);
-    const isBad = target.finished(outcome, tookMs, now);
+    const isBad = target.finished(outcome, status, tookMs, now);
     if (wasEjected && !target.isEjected(now)) this.#usable = undefined;
     if (!isBad || this.ejected.length >= this.#targets.size * ejectedShareMax) return 0;
     this.#usable = undefined;

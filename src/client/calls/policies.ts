@@ -71,12 +71,14 @@ export class Group<Of extends Candidate = Candidate> {
 const latencyNoiseMs = 5;
 /** The second choice has to be clearly better. Otherwise the quicker of two equals would get all requests. */
 const clearlyBetter = 1.5;
+/** One error among good responses stays below this, and two in a row exceed it. */
+const errorRateNoise = 0.25;
 
 /**
  * Two random choices: nearly as good as looking at all of them, and clients that see the same do not all run
  * to the same instance. https://www.eecs.harvard.edu/~michaelm/postscripts/handbook2001.pdf
  */
-export function leastLoaded<Of extends Candidate>(
+export function leastLoaded<Of extends Candidate & { readonly errorRate: number }>(
   group: Group<Of>,
   random: () => number,
   now: number,
@@ -89,6 +91,8 @@ export function leastLoaded<Of extends Candidate>(
   if (second === first) second = (first + 1) % candidates.length;
   const [one, other] = [candidates[first], candidates[second]];
   if (one === undefined || other === undefined) return one;
+  // An instance that fails at once looks quick and idle.
+  if (other.errorRate > one.errorRate + errorRateNoise) return one;
   const meanWeight = group.weight / candidates.length;
   const costOf = (candidate: Of): number =>
     Math.max(latencyNoiseMs, candidate.latencyMs(now)) *

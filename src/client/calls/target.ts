@@ -32,6 +32,8 @@ export class Target {
   pending = 0;
   /** The load that the instance reported, 0 to 1. 0 when unknown. */
   load = 0;
+  /** The share of its recent responses that were errors of the server, 0 to 1. */
+  errorRate = 0;
   /** For round robin: how much of its turn is due. */
   credit = 0;
   /** The weight, less while the target warms up. Set by the balancer. */
@@ -81,12 +83,14 @@ export class Target {
   }
 
   /** Returns whether the target should be ejected. */
-  finished(outcome: RequestOutcome, tookMs: number, now: number): boolean {
+  finished(outcome: RequestOutcome, status: number | null, tookMs: number, now: number): boolean {
     this.pending -= 1;
     this.#silentSince = now;
-    // A refused connection is quick, but that does not make the target attractive.
-    if (outcome === "answered" || tookMs > this.#measuredMs(now)) this.#measure(tookMs, now);
+    const isError = status !== null && (status >= 500 || status === 429);
+    // A refused connection or an error is quick, but that does not make the target attractive.
+    if ((outcome === "answered" && !isError) || tookMs > this.#measuredMs(now)) this.#measure(tookMs, now);
     if (outcome === "cancelled") return false;
+    this.errorRate += (Number(isError) - this.errorRate) * newestShare;
     if (outcome === "answered") {
       this.#failureRate *= 1 - newestShare;
       this.#ejections = 0;

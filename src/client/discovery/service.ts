@@ -23,8 +23,9 @@ import {
   type BroadcastResult,
   type CallDefaults,
   type CalledService,
-  type ServiceRequestInit,
-} from "../calls/service-calls.ts";
+} from "../calls/call.ts";
+import { FetchRequest, pathAndInit, type ServiceRequestInit } from "../calls/fetch-request.ts";
+import type { Answer, Sendable } from "../calls/sendable.ts";
 import { soon } from "../lib/timers.ts";
 import type { Instance, InstanceFilter } from "../types.ts";
 
@@ -110,6 +111,7 @@ export class Service extends EventEmitter<ServiceEvents> {
   readonly #closed = new AbortController();
   readonly #refusals = new EventEmitter<{ refused: [] }>().setMaxListeners(0);
   #instances: readonly Instance[] = [];
+  #listed: readonly Instance[] = [];
   #isStale = false;
   #cancelStale: Cancel = () => {};
   /** Each `registry.service()` gives this object to another user, and each of them may close it. */
@@ -122,6 +124,7 @@ export class Service extends EventEmitter<ServiceEvents> {
     // Any number of calls may wait for the first list.
     this.setMaxListeners(0);
     this.name = name;
+    this.fetch = this.fetch.bind(this);
     this.#parts = parts;
     this.#options = options;
     this.#staleAfterMs = options.staleAfterMs ?? 5_000;
@@ -134,7 +137,6 @@ export class Service extends EventEmitter<ServiceEvents> {
       budget: new RetryBudget(clock, retryBudget),
       clock,
       random: cluster.random,
-      fetch: parts.fetch,
       defaults: options,
       nobody: () => this.#nobody(),
       attempted: (attempt) => this.emit("attempt", attempt),
@@ -211,7 +213,8 @@ export class Service extends EventEmitter<ServiceEvents> {
       done: (error?: unknown) => {
         if (isDone) return;
         isDone = true;
-        const forMs = this.#balancer.finished(target, outcomeOfReported(error), clock.now() - pickedAt);
+        const [outcome, status] = outcomeOfReported(error);
+        const forMs = this.#balancer.finished(target, outcome, clock.now() - pickedAt, status);
         if (forMs > 0) this.emit("ejected", { instance, forMs });
       },
     };
@@ -219,19 +222,35 @@ export class Service extends EventEmitter<ServiceEvents> {
 
   /**
    * Like the global `fetch`, but calls one of the instances, and another one if that fails. See `ServiceRequestInit`
-   * for what is repeated.
+   * for what is repeated. Of a URL, only the path and the query count. It can be passed on without its service.
    */
-  async fetch(path: string, init: ServiceRequestInit = {}): Promise<Response> {
-    const leftMs = await this.#firstList(init);
-    return callOne(this.#called, path, { ...init, timeoutMs: leftMs });
+  async fetch(input: string | URL | Request, given: ServiceRequestInit = {}): Promise<Response> {
+    const [path, init] = await pathAndInit(this.name, input, given);
+    const timeoutMs = await this.#firstList(init);
+    return callOne(this.#called, new FetchRequest(this.#parts.fetch, path, init), { ...init, timeoutMs });
   }
 
   /**
    * Sends the request to every instance once. Never rejects because of an instance: each has its own result.
    */
-  async broadcast(path: string, init: ServiceRequestInit = {}): Promise<readonly BroadcastResult[]> {
-    const leftMs = await this.#firstList(init);
-    return callAll(this.#called, path, { ...init, timeoutMs: leftMs });
+  async broadcast(input: string, given: ServiceRequestInit = {}): Promise<readonly BroadcastResult[]> {
+    const [path, init] = await pathAndInit(this.name, input, given);
+    const timeoutMs = await this.#firstList(init);
+    return callAll(this.#called, new FetchRequest(this.#parts.fetch, path, init), { ...init, timeoutMs });
+  }
+
+  /** Not for users: a call whose bytes the proxy sends. It waits for the first list as long as `fetch` does by default. */
+  call<Response extends Answer>(request: Sendable<Response>): Promise<Response> {
+    if (this.#updater.source !== "none") return callOne(this.#called, request, {});
+    const timeoutMs = Math.min(this.#options.timeoutMs ?? Infinity, 10_000);
+    return this.#firstList({ timeoutMs, signal: request.signal }).then(() =>
+      callOne(this.#called, request, {}),
+    );
+  }
+
+  /** Not for users: all instances of the service, whatever their status and the options. */
+  get listed(): readonly Instance[] {
+    return this.#listed;
   }
 
   /**
@@ -285,6 +304,7 @@ export class Service extends EventEmitter<ServiceEvents> {
   }
 
   #changed(all: readonly Instance[], split: TrafficSplit): void {
+    this.#listed = all;
     this.#instances = all.filter((instance) => matches(instance, this.#options));
     // A client that asks for one version gets only that.
     this.#balancer.update(this.#instances, this.#options.version === undefined ? split : []);

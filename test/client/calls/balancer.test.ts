@@ -278,3 +278,21 @@ test("with a traffic split too, a key stays with its instance", () => {
   expect(new Set(before).size).toBe(4);
   expect(placed()).toEqual(before);
 });
+
+test.each([500, 429])(
+  "an instance that responds with %i at once gets no more than its share, also under load",
+  (status) => {
+    const { clock, balancer, target, shares, ask } = start({}, [listed("a"), listed("b"), listed("c")]);
+    for (const id of ["a", "b"]) {
+      ask(id, "answered", 50);
+      for (let open = 0; open < 10; open += 1) target(id).started(clock.now());
+    }
+    for (let i = 0; i < 3; i += 1) {
+      target("c").started(clock.now());
+      expect(balancer.finished(target("c"), "answered", 1, status)).toBe(0);
+    }
+    expect(shares(3_000)["c"]).toBeLessThan(1_100);
+    for (let i = 0; i < 5; i += 1) ask("c", "answered", 1);
+    expect(shares(3_000)["c"], "once it works again").toBeGreaterThan(1_800);
+  },
+);

@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import { expect, test, vi } from "vitest";
 import { Registry, type RegistryOptions } from "../../../src/client/registry.ts";
 import type { Attempt } from "../../../src/client/calls/attempt.ts";
-import type { ServiceRequestInit } from "../../../src/client/calls/service-calls.ts";
+import type { ServiceRequestInit } from "../../../src/client/calls/fetch-request.ts";
 import type { Service, ServiceOptions } from "../../../src/client/discovery/service.ts";
 import { startClient } from "../../support/clients/client-registry.ts";
 import { freePortRun } from "../../support/machine/free-ports.ts";
@@ -360,4 +360,33 @@ test("the registry tells of the attempts of all its services", async () => {
   registry.on("attempt", (service, { url, status }) => heard.push([service.name, url, status]));
   await echo.fetch("/x?y=1");
   expect(heard).toEqual([["echo", `http://127.0.0.1:${a.port}/x?y=1`, 200]]);
+});
+
+test("a request that nobody has got goes on until an instance takes it, unless attempts are named", async () => {
+  const names = ["a", "b", "c", "d", "e", "f", "g", "h", "i"];
+  const providers = Object.fromEntries(
+    await Promise.all(names.map(async (id) => [id, await startProvider(id)] as const)),
+  );
+  const { echo } = await start(providers, { policy: ([first]) => first });
+  for (const id of names.slice(0, -1)) await providers[id]!.stop();
+  await expect(textFrom(echo, { ...post, attempts: 2 })).rejects.toMatchObject({ outcome: "not_applied" });
+  expect(await textFrom(echo, post)).toBe("i");
+});
+
+test("fetch takes a URL or a Request, also without its service, and the body of a Request is sent again", async () => {
+  const [a, b] = [
+    await startProvider("a"),
+    await startProvider("b", (_, __, { tenant }) => (tenant === "x" ? 201 : 200)),
+  ];
+  const { echo } = await start({ a, b }, { policy: ([first]) => first });
+  // oxlint-disable-next-line typescript/unbound-method -- a generated client keeps only the function
+  const { fetch: send } = echo;
+  await a.stop();
+  expect((await send(new Request("http://echo/pay?now", { ...post, headers: { tenant: "x" } }))).status).toBe(
+    201,
+  );
+  await send(new URL("https://example.com/one?two#three"));
+  await send("http://echo/text");
+  expect(b.seen).toEqual(["POST /pay?now", "GET /one?two", "GET /text"]);
+  await expect(send("text")).rejects.toThrow('the path must start with a slash, such as "/text"');
 });
