@@ -47,7 +47,15 @@ async function makeBackup(): Promise<Buffer> {
   const source = await new Promise<SnapshotSource>((resolve) => {
     must(storage.state, "a member").openSnapshot((_failure, opened) => resolve(must(opened, "a snapshot")));
   });
-  const header = { format: backupFormat, clusterId: "c1", member: "n1", index: 1, term: 1, version: "0" };
+  const header = {
+    format: backupFormat,
+    clusterId: "c1",
+    member: "n1",
+    index: 1,
+    term: 1,
+    version: "0",
+    staleMs: 0,
+  };
   const bytes = await buffer(backupBytes(source, header));
   await storage.close();
   rmSync(folder, { recursive: true });
