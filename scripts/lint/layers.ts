@@ -176,6 +176,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   "base/lib": { imports: [], outside: ["msgpackr/pack"] },
 
   client: { imports: ["base/lib"], outside: "node only" },
+  proxy: { imports: ["client", "base/net/from-browser.ts", "base/lib"], outside: anything },
   links: {
     imports: [
       "client",
@@ -219,6 +220,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "api/key-text.ts",
       "client",
       "links",
+      "proxy",
       "agent",
       "cluster/runtime",
       "cluster/storage",
@@ -250,7 +252,7 @@ export const packageOwners: Readonly<Record<string, readonly string[]>> = {
   jose: ["serving/logins"],
   "openid-client": ["serving/logins"],
   pino: ["base/observability"],
-  "@prometheus-io/client": ["serving/metrics", "links"],
+  "@prometheus-io/client": ["serving/metrics", "links", "proxy"],
   commander: ["cli", "base/config"],
 };
 

@@ -1,5 +1,6 @@
 /** Values that options take. What is wrong ends as wrong usage, before a member is asked. */
 
+import { parseHostAndPort, type HostAndPort } from "../base/lib/host-and-port.ts";
 import { InvalidArgumentError } from "commander";
 import { parseTime } from "../base/lib/in-words.ts";
 
@@ -45,6 +46,12 @@ export function collectPair(
 export function memberUrl(text: string): string {
   if (/^https?:\/\/[^/\s]+:\d+$/.test(text) && URL.canParse(text)) return text;
   throw new InvalidArgumentError("It must be http://HOST:PORT or https://HOST:PORT.");
+}
+
+export function listenAddress(text: string): HostAndPort {
+  const address = parseHostAndPort(text);
+  if (address === null) throw new InvalidArgumentError("It must be HOST:PORT, such as 127.0.0.1:7601.");
+  return address;
 }
 
 const unitsBytes: Readonly<Record<string, number>> = { KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };

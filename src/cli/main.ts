@@ -28,6 +28,8 @@ async function main(): Promise<void> {
   if (["serve", "dev"].includes(command) || (/^links?$/.test(command) && action === "run"))
     (await import("./startup/member-process.ts")).useMemberSettings(() => cache?.save());
   if (command === "agent") (await import("./startup/member-process.ts")).useAgentSettings();
+  if (command === "proxy" || (command === "run" && process.argv.some((word) => /^--call(=|$)/.test(word))))
+    (await import("./startup/member-process.ts")).useProxySettings();
   // A reload must not end a member that is still loading its code. It will read its certificates and tokens anyway.
   if (["serve", "agent"].includes(command) && !process.stdout.isTTY) process.on("SIGHUP", () => {});
 

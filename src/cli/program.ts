@@ -83,6 +83,10 @@ const everyday: Groups = {
     register: { summary: "registers an instance", load: () => import("./commands/register.ts") },
     renew: { summary: "renews the lease of an instance", load: () => import("./commands/renew.ts") },
     run: { summary: "runs a program, and keeps it registered", load: () => import("./commands/run.ts") },
+    proxy: {
+      summary: "opens a local port for each service, and balances its calls",
+      load: () => import("./commands/proxy.ts"),
+    },
     deregister: { summary: "removes an instance, or many", load: () => import("./commands/deregister.ts") },
     drain: {
       summary: "stops new calls to an instance before you stop it",

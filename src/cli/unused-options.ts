@@ -27,6 +27,7 @@ const unused: Readonly<Record<string, readonly Global[]>> = {
   status: namespace,
   doctor: namespace,
   run: ["output", "timeout"],
+  proxy: ["output", "timeout"],
   watch: ["timeout"],
   agent: ["namespace", "timeout", "output"],
   "agent validate": ["namespace", "timeout"],

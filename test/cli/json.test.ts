@@ -268,7 +268,7 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
 };
 
 /** They print the lines of a member or a program. `watch` has a test of its own. */
-const withoutJson = ["serve", "dev", "agent", "run", "watch"];
+const withoutJson = ["serve", "dev", "agent", "run", "proxy", "watch"];
 
 /** They need an issuer. */
 const ofLogins = ["login", "logins", "logout"];

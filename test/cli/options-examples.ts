@@ -69,7 +69,7 @@ export const moreExamples: Readonly<Record<string, readonly string[]>> = {
   "links allow": ["gone"],
   register: [`web a3 --host h1 --port 80 ${checked}`, "web a3 --host h1 --port 80"],
   login: ["--issuer other"],
-  run: [`--service web --port 1 ${checked} -- true`],
+  run: [`--service web --port 1 ${checked} -- true`, "--call web -- true"],
   split: ["web v7=5 --create", "web"],
   settings: [`web ${checked}`, "new --create"],
   wait: ["up web --for 1ms"],

@@ -12,6 +12,7 @@ import { buffer } from "node:stream/consumers";
 import tls from "node:tls";
 import { Command, type Option } from "commander";
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { Context } from "../../src/cli/context.ts";
 import { mayBeEmpty } from "../../src/cli/empty-values.ts";
 import type * as Show from "../../src/cli/output/show.ts";
 import type * as Transport from "../../src/client/cluster/transport.ts";
@@ -109,6 +110,14 @@ vi.mock("../../src/cli/dev/local-cluster.ts", () => ({
     return { run: () => tape.handOver(undefined, settings) };
   },
 }));
+vi.mock("../../src/cli/proxy/start-proxy.ts", () => {
+  const handOver = (
+    { connection: { servers, token }, namespace }: Context,
+    routes: unknown,
+    flags: unknown,
+  ) => tape.handOver(0, servers, token, namespace, routes, flags);
+  return { runProxy: handOver, withProxy: handOver };
+});
 vi.mock("../../src/cli/dev/from-backup.ts", () => ({ runFromBackup: tape.handOver.bind(null, undefined) }));
 vi.mock("../../src/main.ts", () => ({ serveMember: tape.handOver.bind(null, undefined) }));
 vi.mock("../../src/agent/agent.ts", () => ({ runAgent: tape.handOver.bind(null, undefined) }));

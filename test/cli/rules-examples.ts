@@ -87,6 +87,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   settings: ["@web --hold 1m"],
   watch: ["web"],
   forget: ["@empty", "--all-empty --yes"],
+  proxy: ["web=0"],
   agent: [""],
   "agent validate": ["web.hcl --http-port -1 --dns-port -1"],
   bootstrap: ["127.0.0.1:1"],
@@ -130,6 +131,7 @@ export const exceptions = {
   /** These are not run to their end. */
   ends: {
     run: untilStopped,
+    proxy: untilStopped,
     watch: untilStopped,
     "agent ": untilStopped,
     dev: untilStopped,

@@ -1,11 +1,25 @@
 /**
- * Bugs that the properties of decisions and locks, and the data of old releases, must find.
+ * Bugs that the properties of decisions, locks and the proxy, and the data of old releases, must find.
  * `test/vitest.config.ts` plants the one that PLANTED_MUTANT names.
  */
 
 import type { Mutant } from "../simulation/mutants/mutant.ts";
 
 export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>)[] = [
+  {
+    name: "a POST that was sent is sent again",
+    file: "client/calls/call.ts",
+    find: `response === null && !sent)`,
+    replace: `response === null)`,
+    unitTest: { file: "proxy/faults", error: /a POST has arrived twice/ },
+  },
+  {
+    name: "a request that nobody has got is given up at the first dead instance",
+    file: "client/calls/call.ts",
+    find: `attempts ?? 4,`,
+    replace: `attempts ?? 1, triesAll: false,`,
+    unitTest: { file: "proxy/faults", error: /has failed, but was never sent/ },
+  },
   {
     name: "a decision waits only for the id of its instance",
     file: "state/registry/apply/decisions.ts",

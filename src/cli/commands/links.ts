@@ -1,8 +1,7 @@
 import { InvalidArgumentError, Option, type Command } from "commander";
-import { parseHostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { defaultSettings } from "../../links/settings.ts";
-import { collect, duration, numberBetween } from "../arguments.ts";
+import { collect, duration, numberBetween, listenAddress } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { acknowledge, clearAcknowledged } from "../links/link-acknowledge.ts";
 import type { CredentialOptions, RemoveOptions, RunOptions, SettleOptions } from "../links/link-process.ts";
@@ -192,12 +191,6 @@ function collectMinimum(
   const [, service, count] = /^(.+)=([1-9]\d{0,5})$/.exec(text) ?? [];
   if (service === undefined) throw new InvalidArgumentError("It must be SERVICE=COUNT, such as web=2.");
   return { ...previous, [service]: Number(count) };
-}
-
-function listenAddress(text: string): HostAndPort {
-  const address = parseHostAndPort(text);
-  if (address === null) throw new InvalidArgumentError("It must be HOST:PORT, such as 127.0.0.1:7601.");
-  return address;
 }
 
 const runHelp = `

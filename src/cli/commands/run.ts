@@ -1,15 +1,19 @@
+import { refuseTyped } from "../unused-options.ts";
+import { addProxyFlags, collectRoute, proxyFlagNames, type ProxyFlags } from "../proxy/options.ts";
 import { Option, type Command } from "commander";
 import { namedNamespace } from "../../client/cluster/paths.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
+import type { Route } from "../../proxy/routes.ts";
 import { duration } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../instances/declaration.ts";
 import { CommandFailure } from "../exit-codes.ts";
 import { flagIn } from "../grammar.ts";
 import { openRegistry } from "../instances/keep-registered.ts";
-import { Supervisor } from "../supervisor/supervisor.ts";
+import { Supervisor, type Supervised } from "../supervisor/supervisor.ts";
 
-interface Options extends DeclarationOptions {
+interface Options extends DeclarationOptions, ProxyFlags {
+  readonly call?: readonly Route[];
   readonly service?: string;
   readonly singleton?: string;
   readonly id?: string;
@@ -27,12 +31,18 @@ export function define(command: Command): void {
     .option("--service <name>", "the service name (default: nothing is registered)")
     .option("--id <name>", "the instance id (default: HOST:PORT)")
     .option("--singleton <election>", "runs the program only while this process leads that election")
+    .option(
+      "--call <service>",
+      "gives the program a local URL for that service, as `proxy` does; repeatable",
+      collectRoute,
+    )
     .option("--restart", "restarts the program when it exits")
     .addOption(
       new Option("--wait <time>", "how long to wait for consumers before the program is stopped")
         .argParser(duration)
         .default(waitMsDefault, "5s"),
-    )
+    );
+  addProxyFlags(command)
     .showHelpAfterError(`What follows -- belongs to the program. The options of run: ${rollcall} help run`)
     .addHelpText("after", help)
     .action(async ([program = "", ...args]: readonly string[], options: Options) => {
@@ -42,6 +52,7 @@ export function define(command: Command): void {
         command.error(
           `error: ${taken.join(", ")} may be meant for run, or for ${program}. Write the options of run first, then --, then the program`,
         );
+      if (options.call === undefined) refuseTyped(command, proxyFlagNames, "without --call");
       const context = contextOf(command);
       const namespace = namedNamespace(context.namespace);
       const declaration = instanceIn(command, options, namespace);
@@ -59,18 +70,24 @@ export function define(command: Command): void {
         isRestarted: restart === true,
         waitMs: options.wait,
       };
-      const supervisor = new Supervisor(openRegistry(context), context.connection.servers, supervised);
-      throw new CommandFailure(await supervisor.run(), "");
+      const supervise = (variables?: Supervised["variables"]): Promise<number> =>
+        new Supervisor(openRegistry(context), context.connection.servers, { ...supervised, variables }).run();
+      if (options.call === undefined) throw new CommandFailure(await supervise(), "");
+      const { withProxy } = await import("../proxy/start-proxy.ts");
+      throw new CommandFailure(await withProxy(context, options.call, options, supervise), "");
     });
 }
 
 /** Undefined for a program that provides nothing. */
 function instanceIn(command: Command, options: Options, namespace: string | undefined) {
-  const { service, id, port, singleton } = options;
+  const { service, id, port, singleton, call } = options;
   const declared = { ...declarationOf(options), ...(id !== undefined && { id }) };
   if (service === undefined) {
-    const ofElection = singleton === undefined ? [] : ["version", "ttlMs"];
-    if (Object.keys(declared).every((field) => ofElection.includes(field))) return undefined;
+    const usable = [
+      ...(singleton === undefined ? [] : ["version", "ttlMs"]),
+      ...(call === undefined ? [] : ["zone"]),
+    ];
+    if (Object.keys(declared).every((field) => usable.includes(field))) return undefined;
     command.error("error: --service is missing: the service that the program provides");
   }
   if (port === undefined) command.error("error: --port is missing: the port that the program listens on");
@@ -102,6 +119,10 @@ drains it, waits for its consumers as drain does, and then goes to the program. 
 once. SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are passed on. Processes that the program leaves behind are ended. The exit
 status is the program's.
   ${rollcall} run --service web --port 8080 --restart -- node server.js
+
+--call orders sets ORDERS_URL. Its port works from before the program starts until it has ended, and prefers the instances
+of --zone. The service is written as for the command proxy.
+  ${rollcall} run --call orders --call payments,version=v2 -- python3 report.py
 
 With --singleton, the program starts when this process is elected. If the leadership is lost, the program gets SIGTERM, and
 SIGKILL half a second later. --ttl (here by default 10s) and --version also apply to the leadership.

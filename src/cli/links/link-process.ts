@@ -1,11 +1,10 @@
 /** `rollcall links run`, `settle`, `clean` and `remove`: turns options into a link, and its failures into exit statuses. */
 
-import { once } from "node:events";
-import { createServer } from "node:http";
+import { serveMetrics } from "../metrics-port.ts";
 import { createSecureContext } from "node:tls";
 import { Registry, RegistryError } from "../../client/registry.ts";
 import { instancePath } from "../../client/cluster/paths.ts";
-import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
+import type { HostAndPort } from "../../base/lib/host-and-port.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { parseAddress } from "../../links/address.ts";
@@ -78,7 +77,10 @@ export async function run(context: Context, name: string, url: string, options: 
     if (options.dryRun) return printSteps(context, await dryRun({ ...link, credentials }, settings, signal));
     const logger = createLogger({ level: "info", format: "auto", fields: { link: name } });
     const process = new LinkProcess({ ...link, credentials, logger }, settings);
-    if (options.metricsListen !== undefined) await serveMetrics(options.metricsListen, name, process);
+    if (options.metricsListen !== undefined) {
+      const metrics = new LinkMetrics(name);
+      await serveMetrics(options.metricsListen, metrics.contentType, () => metrics.render(process.sample()));
+    }
     try {
       await process.run(signal);
     } finally {
@@ -312,19 +314,4 @@ async function credentialsOf(options: CredentialOptions, url: string): Promise<L
       `The credentials for the other registry cannot be used: ${reasonOf(error)}`,
     );
   }
-}
-
-async function serveMetrics(address: HostAndPort, name: string, link: LinkProcess): Promise<void> {
-  const metrics = new LinkMetrics(name);
-  const server = createServer((request, response) => {
-    if (request.url?.split("?", 1)[0] !== "/metrics") return void response.writeHead(404).end();
-    metrics.render(link.sample()).then(
-      (text) => response.writeHead(200, { "content-type": metrics.contentType }).end(text),
-      () => response.writeHead(500).end(),
-    );
-  });
-  server.maxConnections = 100;
-  await once(server.listen(address).unref(), "listening").catch((error: unknown) => {
-    throw new LinkError(`--metrics-listen ${hostAndPort(address)} cannot be used: ${reasonOf(error)}`);
-  });
 }

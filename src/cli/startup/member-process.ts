@@ -1,4 +1,4 @@
-/** How Node runs members and agents. */
+/** How Node runs members, agents and proxies. */
 
 const noEval = "disallow-code-generation-from-strings";
 /** Both read bytes from the network, so they run without __proto__, eval and the debugger. */
@@ -58,6 +58,11 @@ export function useAgentSettings(): void {
     [...guards, "--max-semi-space-size=1", "--no-opt", "--no-maglev", "--no-sparkplug", "--v8-pool-size=1"],
     {},
   );
+}
+
+/** Few objects of a proxy live long, so a small young generation costs it no speed: `./scripts/bench proxy`. */
+export function useProxySettings(): void {
+  restartWith([...guards, "--max-semi-space-size=4"], environment);
 }
 
 function restartWith(wanted: readonly string[], variables: Readonly<Record<string, string>>): void {

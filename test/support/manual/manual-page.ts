@@ -5,6 +5,8 @@
  * - `rollcall serve` and `rollcall dev` run in the background until the test ends. `dev` is waited for.
  * - So does `rollcall links run NAME`, which is waited for until it is in sync. `stops NAME-link` stops it.
  * - So does `rollcall agent`, which is waited for until its node is registered.
+ * - So do `rollcall proxy` and `rollcall run --service`, until they have a port or are registered. `stops VERSION` stops the runs
+ *   of that version. A `python` block whose first line is `# NAME.py` is saved as that file.
  * - Assignments and `export` hold for the lines that follow. A line that ends in a backslash continues.
  * - A `text` block right after a block is its output: each of its lines must be printed, with any numbers.
  *
@@ -29,7 +31,8 @@ import { ShellProcess } from "../machine/shell-process.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const blockPattern = /^```sh(?: (\w+) ?([^\n]*))?\n(.*?)^```$(?:\n\n```text\n(.*?)^```$)?/gms;
-const addressPattern = /(?<=127\.0\.0\.1:|localhost:)\d{4}\b/g;
+const addressPattern =
+  /(?<=127\.0\.0\.1:|localhost:)\d{4}\b|(?<=rollcall (?:proxy|run --service) .*(?:=|--port |\.py ))\d{4}\b/g;
 
 export interface PageRun {
   /** Where the commands ran. */
@@ -65,6 +68,10 @@ export async function runPage(name: string, heading = ""): Promise<PageRun> {
     new ShellProcess(`bash -c '${scriptOf(`exec ${command}`).replaceAll("'", `'\\''`)}'`);
   const members = new Map<string, ShellProcess>();
 
+  for (const [, code = "", file = ""] of page.matchAll(/^```python\n(# (\w+\.py)\n.*?)^```$/gms)) {
+    needs(context, "python3");
+    writeFileSync(join(folder, file), code);
+  }
   const blocks = [...page.matchAll(blockPattern)];
   expect(blocks, `commands in ${name}`).not.toEqual([]);
   for (const [, kind = "", names = "", body = "", shown = ""] of blocks) {
@@ -86,6 +93,14 @@ export async function runPage(name: string, heading = ""): Promise<PageRun> {
       } else if (command.startsWith("rollcall agent --")) {
         const [http, dns] = [8500, 8600].map((port) => port + base - usualBasePort);
         await start(`${command} --http-port ${http} --dns-port ${dns}`).printed("node registered");
+      } else if (command.startsWith("rollcall proxy")) {
+        const proxy = start(command);
+        await proxy.printed(`${command.split(/[ =]/).at(-2)} http://`);
+        printed += proxy.output;
+      } else if (command.startsWith("rollcall run --service")) {
+        const program = start(command);
+        members.set(/--version (\w+)/.exec(command)?.[1] ?? "", program);
+        await program.printed("Registered as");
       } else if (command.startsWith("rollcall dev")) {
         const cluster = start(`${command} --port ${base}`);
         await cluster.printed("Ctrl-C stops all members");
