@@ -34,7 +34,7 @@ export class Http2Call extends ProxiedCall<Http2Exchange> {
   readonly isKept: boolean;
   readonly entrance: Entrance;
   readonly stream: ServerHttp2Stream;
-  readonly headers: Headers;
+  readonly headers: string[] = [];
   /** The body so far, because an instance that stops may refuse a stream after it was written. Null beyond the bound. */
   #kept: Buffer[] | null = [];
   #keptBytes = 0;
@@ -42,21 +42,27 @@ export class Http2Call extends ProxiedCall<Http2Exchange> {
   #to: ClientHttp2Stream | null = null;
 
   /** Throws a ProxyFailure for a request that is not passed on. */
-  constructor(entrance: Entrance, stream: ServerHttp2Stream, rawHeaders: readonly string[]) {
+  constructor(
+    entrance: Entrance,
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    raw: readonly string[],
+  ) {
     super();
-    const { ":scheme": _, ":authority": authority, ...headers } = headersOf(rawHeaders);
     const { ":method": method, ":path": path } = headers;
-    if (typeof method !== "string" || typeof path !== "string" || !path.startsWith("/"))
+    if (method === undefined || !path?.startsWith("/"))
       throw invalidRequest(
         entrance.service,
         "this port leads only to that service, so a request needs a path",
       );
-    if (typeof authority === "string" && !isOwnHost(authority, entrance)) headers[":authority"] = authority;
+    // Node fills in the scheme and the authority of the instance.
+    const dropped = isOwnHost(headers[":authority"], entrance) ? [":scheme", ":authority"] : [":scheme"];
+    for (let i = 0; i < raw.length; i += 2)
+      if (!dropped.includes(raw[i]!)) this.headers.push(raw[i]!, raw[i + 1]!);
     this.entrance = entrance;
     this.stream = stream;
     this.method = method;
     this.path = path;
-    this.headers = headers;
     this.isKept = stream.endAfterHeaders;
   }
 

@@ -172,7 +172,7 @@ export class ServicePort implements Entrance {
     });
     try {
       this.#mustHaveRoom();
-      call = new Http2Call(this, stream, raw);
+      call = new Http2Call(this, stream, headers, raw);
       (await this.#list.call(call)).relay(stream);
     } catch (error) {
       call?.abandon();

@@ -12,6 +12,7 @@ import { links } from "./links.ts";
 import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
 import { protocols } from "./protocols/protocols.ts";
+import { proxy } from "./proxy.ts";
 import { reconnect } from "./reconnect/reconnect.ts";
 import { restart } from "./restart/restart.ts";
 import { failover, fleet, footprint, release, sameClient } from "./same-client.ts";
@@ -69,6 +70,9 @@ It is 2 if the benchmark could not be run to its end.
                  --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time
                  --clients N (10000)  --seconds N (20)
+  proxy        CPU, added latency and memory of the built package's proxy beside Traefik and nginx; then a body of 5 GB, and
+               many open streams. Needs traefik, nginx, h2load, and two open files for each stream
+                 --rounds N (5)  --count STREAMS (10000)
   killed-provider  how long a killed provider stays at its consumers, in each protocol. It takes three minutes
                  --rounds N (5, providers that are killed)
   reconnect    how long many subscribers need to be current again after their member, the leader, is killed
@@ -114,6 +118,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<void>>> = {
   turns,
   links,
   nacos,
+  proxy,
   "killed-provider": killedProvider,
   reconnect,
   restart,

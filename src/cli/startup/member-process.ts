@@ -62,7 +62,7 @@ export function useAgentSettings(): void {
 
 /** Few objects of a proxy live long, so a small young generation costs it no speed: `./scripts/bench proxy`. */
 export function useProxySettings(): void {
-  restartWith([...guards, "--max-semi-space-size=4"], environment);
+  restartWith([...guards, "--max-semi-space-size=2"], environment);
 }
 
 function restartWith(wanted: readonly string[], variables: Readonly<Record<string, string>>): void {
