@@ -15,7 +15,6 @@ import manifest from "../../../package.json" with { type: "json" };
 import { TestRegistry } from "../../../src/client/testing.ts";
 import { freePorts } from "../../../test/support/machine/free-ports.ts";
 import { waitFor } from "../../../test/support/time/wait-for.ts";
-import type { Options } from "./main.ts";
 import { cpuMsOf } from "./rounds.ts";
 import { reportLimit, reportWrong } from "./verdict.ts";
 
@@ -37,7 +36,10 @@ const works = {
   },
 } as const;
 
-export async function proxy({ rounds = "5", count = "10000" }: Options): Promise<void> {
+export async function proxy({
+  rounds = "5",
+  count = "10000",
+}: Readonly<Record<string, string | undefined>>): Promise<void> {
   execFileSync("npm", ["run", "build"], { cwd: project, stdio: "pipe" });
   using folder = mkdtempDisposableSync(join(tmpdir(), "rollcall-bench-"));
   await using stack = new AsyncDisposableStack();
