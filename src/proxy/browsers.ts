@@ -23,7 +23,9 @@ export function whyFromPage({ headers, httpVersion }: IncomingMessage): string |
   // A page of another origin needs the consent of a preflight for this header, and preflights are refused below.
   if (headers["x-forwarded-for"] !== undefined) return null;
   const { "sec-fetch-site": site, origin } = headers;
-  if (site !== undefined) return site === "same-origin" || site === "none" ? null : ofOtherSite;
+  // Chromium marks what a page prefetches as if the user had typed its address.
+  const isTyped = site === "none" && headers["sec-purpose"] === undefined;
+  if (site !== undefined) return site === "same-origin" || isTyped ? null : ofOtherSite;
   if (origin !== undefined) return origin === `http://${headers.host}` ? null : ofOtherSite;
   // Browsers mark every request to a loopback address. To other addresses, a page's image looks like any GET.
   const isLoopback = name === "localhost" || name === "::1" || name.startsWith("127.");

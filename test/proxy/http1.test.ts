@@ -313,6 +313,22 @@ test.each([
     403,
     { ...browser, origin: "https://page.example", connection: "upgrade", upgrade: "websocket" },
   ],
+  [
+    "a preflight at 0.0.0.0",
+    403,
+    {
+      ...browser,
+      host: "0.0.0.0:PORT",
+      origin: "http://page.example",
+      "sec-fetch-mode": "cors",
+      "access-control-request-method": "GET",
+    },
+  ],
+  [
+    "the speculation rules of a page",
+    403,
+    { ...browser, "sec-fetch-mode": "navigate", "sec-fetch-site": "none", "sec-purpose": "prefetch" },
+  ],
   ["an image at 0.0.0.0", 403, { ...browser, host: "0.0.0.0:PORT", "user-agent": "Mozilla/5.0" }],
   [
     "a page that has pointed its name here",

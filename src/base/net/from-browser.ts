@@ -5,9 +5,10 @@ import type { IncomingHttpHeaders } from "node:http";
 /**
  * Every browser sends `Accept-Language`, and `Origin` with a write: a page can change the first, but leave out neither.
  * Other programs send neither, except for `fetch` in Node: it has `Sec-Fetch-Mode` without `Sec-Fetch-Site`, and
- * browsers, which let no page set these, send both or none.
+ * browsers, which let no page set these, send both or none, except in a preflight.
  */
 export function isFromBrowser(headers: IncomingHttpHeaders): boolean {
+  if (headers["access-control-request-method"] !== undefined) return true;
   if (headers["sec-fetch-mode"] !== undefined && headers["sec-fetch-site"] === undefined) return false;
   return headers["accept-language"] !== undefined || headers.origin !== undefined;
 }
