@@ -15,7 +15,7 @@ import { isOwnHost, ProxiedCall, type Entrance } from "./proxied-call.ts";
 
 type Headers = Record<string, string | string[]>;
 
-const { NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM, NGHTTP2_FLAG_END_STREAM } = constants;
+const { NGHTTP2_NO_ERROR, NGHTTP2_CANCEL, NGHTTP2_REFUSED_STREAM, NGHTTP2_FLAG_END_STREAM } = constants;
 
 /** The codes of gRPC that blame the server, as statuses of HTTP: https://grpc.io/docs/guides/status-codes/ */
 const statusOfGrpc: Readonly<Record<string, number>> = {
@@ -131,6 +131,8 @@ export class Http2Exchange implements Exchange<Http2Exchange> {
   #trailers: Headers | null = null;
   #error: Error | null = null;
   #isAborted = false;
+  /** By the instance, as gRPC servers do at the caller's deadline. That is no fault of the instance. */
+  #wasCancelled = false;
 
   constructor(call: Http2Call, connections: Connections) {
     ({ promise: this.response, resolve: this.#resolve, reject: this.#reject } = Promise.withResolvers());
@@ -153,7 +155,7 @@ export class Http2Exchange implements Exchange<Http2Exchange> {
     // Node throws a TypeError for headers that it will not send.
     const mistake = error instanceof TypeError ? invalidRequest(service, error.message) : undefined;
     return {
-      outcome: wasRefused ? "failed" : "unanswered",
+      outcome: wasRefused ? "failed" : this.#wasCancelled ? "cancelled" : "unanswered",
       wasNeverSent: this.isConnecting || wasRefused,
       mistake,
     };
@@ -165,7 +167,7 @@ export class Http2Exchange implements Exchange<Http2Exchange> {
     this.#call.forgetBody();
     if (from.destroyed) this.#call.dropBody();
     else from.on("close", () => this.#call.dropBody());
-    to.respond(this.#headers, { endStream: !this.#hasBody, waitForTrailers: this.#hasBody });
+    to.respond(this.#headers, { endStream: !this.#hasBody, waitForTrailers: this.#hasBody, sendDate: false });
     if (!this.#hasBody) return void from.resume();
     to.on("wantTrailers", () => {
       try {
@@ -212,6 +214,8 @@ export class Http2Exchange implements Exchange<Http2Exchange> {
     stream.on("error", (error) => (this.#error = error));
     stream.on("close", () => {
       connection.release();
+      // Node gives the streams of a broken connection the same code.
+      this.#wasCancelled = stream.rstCode === NGHTTP2_CANCEL && !connection.session.destroyed;
       if (this.status === 0) this.#reject(this.#error ?? new Error("the connection was closed"));
     });
     if (!call.isKept) call.sendBody(stream);

@@ -51,6 +51,7 @@ export class ServicePort implements Entrance {
     streamResetRate: proxyLimits.calls,
   });
   readonly #sockets = new Set<Socket>();
+  readonly #sessions = new Set<ServerHttp2Session>();
   #calls = 0;
   #onIdle: (() => void) | null = null;
 
@@ -66,9 +67,10 @@ export class ServicePort implements Entrance {
     this.#http1.on("upgrade", (request, socket, head) =>
       this.#serveWebSocket(request, socket as Socket, head),
     );
-    this.#http2.on("session", (session: ServerHttp2Session) =>
-      session.setLocalWindowSize(sessionWindowBytes),
-    );
+    this.#http2.on("session", (session: ServerHttp2Session) => {
+      session.setLocalWindowSize(sessionWindowBytes);
+      this.#sessions.add(session.on("close", () => this.#sessions.delete(session)));
+    });
     this.#http2.on(
       "stream",
       (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, _: number, raw: readonly string[]) => {
@@ -89,9 +91,13 @@ export class ServicePort implements Entrance {
     this.#http1.emit("listening");
   }
 
-  /** Takes no new connections, and resolves when no call is in progress. */
+  /**
+   * Takes no new connections, and resolves when no call is in progress. Callers are told to leave their connections,
+   * or a busy one would stay until its calls are cut.
+   */
   async drain(): Promise<void> {
     this.#listener.close();
+    for (const session of this.#sessions) session.close();
     if (this.#calls > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
   }
 
@@ -135,7 +141,9 @@ export class ServicePort implements Entrance {
       call = new Http1Call(this, request, isWebSocket);
       const body = call.keepBody();
       if (body !== null) await body;
-      (await this.#list.call(call)).relay(response);
+      const exchange = await this.#list.call(call);
+      if (!this.#listener.listening) response.shouldKeepAlive = false;
+      exchange.relay(response);
     } catch (error) {
       call?.abandon();
       if (!response.destroyed) respondWithFailure(response, this.#failed(error));

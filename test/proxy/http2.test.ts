@@ -23,7 +23,7 @@ function respond(
   stream: ServerHttp2Stream,
   trailers: Record<string, string> = { "grpc-status": "0" },
 ): ServerHttp2Stream {
-  stream.respond(grpc, { waitForTrailers: true });
+  stream.respond(grpc, { waitForTrailers: true, sendDate: false });
   return stream.on("wantTrailers", () => stream.sendTrailers(trailers));
 }
 
@@ -50,6 +50,7 @@ test("a call keeps its metadata, its messages and its trailers", async () => {
   });
   expect(raw.join(" ")).toContain("trace-bin AA trace-bin BB");
   stream.pipe(respond(stream, { "grpc-status": "5", "grpc-message": "no%20such" }));
+  expect(Object.keys((await reply).headers)).toEqual([":status", "content-type"]);
   expect(await reply).toMatchObject({
     text: "order",
     trailers: { "grpc-status": "5", "grpc-message": "no%20such" },
@@ -180,4 +181,34 @@ test("an instance with https is called with its CA", async () => {
   expect((await askGrpc(http2Caller((await startProxy({ a })).url), "")).trailers["grpc-message"]).toContain(
     "certificate",
   );
+});
+
+test("an instance that cancels a call, as gRPC does at its deadline, is not ejected, but a dead one is", async () => {
+  const a = await byHand();
+  const { url, list } = await startProxy({ a });
+  const ejections: unknown[] = [];
+  list.on("ejected", (ejection) => ejections.push(ejection));
+  const caller = http2Caller(url);
+  const ejectionsAfter = async (end: (stream: ServerHttp2Stream) => unknown): Promise<number> => {
+    const reply = askGrpc(caller, "order");
+    await end((await a.next())[0]);
+    await reply;
+    return ejections.length;
+  };
+  expect(await ejectionsAfter((stream) => stream.close(constants.NGHTTP2_CANCEL))).toBe(0);
+  expect(await ejectionsAfter(a.crash)).toBe(1);
+});
+
+test("a proxy that stops sends GOAWAY, and lets its running calls end", async () => {
+  const a = await byHand();
+  const { url, proxy } = await startProxy({ a });
+  const caller = http2Caller(url);
+  const reply = askGrpc(caller, "order");
+  const [stream] = await a.next();
+  const closed = proxy.drain().then(() => proxy.close());
+  await once(caller, "goaway");
+  respond(stream.resume()).end(large);
+  await closed;
+  const { body, trailers } = await reply;
+  expect([body.length, trailers["grpc-status"]]).toEqual([large.length, "0"]);
 });
