@@ -33,9 +33,9 @@ export class Http1Call extends ProxiedCall<Http1Exchange> {
   readonly isIntact = true;
   readonly request: IncomingMessage;
   readonly entrance: Entrance;
-  readonly headers: string[] = [];
   readonly isWebSocket: boolean;
   body: Buffer | null = null;
+  readonly #headers: string[] = [];
   readonly #isOwnHost: boolean;
 
   /** Throws a ProxyFailure for a request that is not passed on. */
@@ -77,6 +77,14 @@ export class Http1Call extends ProxiedCall<Http1Exchange> {
       : location;
   }
 
+  /** WebSocket servers compare `Origin` with `Host`. So if it names the proxy, both name the instance. */
+  headersFor(instanceUrl: string): string[] {
+    const { origin, host } = this.request.headers;
+    if (origin === undefined || !this.#isOwnHost || origin !== `http://${host}`) return this.#headers;
+    const isOrigin = (i: number): boolean => i % 2 === 1 && this.#headers[i - 1]!.toLowerCase() === "origin";
+    return this.#headers.map((text, i) => (isOrigin(i) ? new URL(instanceUrl).origin : text));
+  }
+
   protected open(url: string): Http1Exchange {
     return new Http1Exchange(this, this.entrance.instances.at(url));
   }
@@ -90,7 +98,7 @@ export class Http1Call extends ProxiedCall<Http1Exchange> {
       const name = rawHeaders[i]!.toLowerCase();
       if (name === "host") hosts += 1;
       const isDropped = ofOneHop.has(name) || named.includes(name) || (name === "host" && this.#isOwnHost);
-      if (!isDropped) this.headers.push(rawHeaders[i]!, rawHeaders[i + 1]!);
+      if (!isDropped) this.#headers.push(rawHeaders[i]!, rawHeaders[i + 1]!);
     }
     return hosts > 1 ? "the request has two Host headers" : null;
   }
@@ -144,7 +152,8 @@ export class Http1Exchange implements Exchange<Http1Exchange>, Dispatcher.Dispat
       this.#resolve = resolve;
       this.#reject = reject;
     });
-    const { method, path, headers } = call;
+    const { method, path } = call;
+    const headers = call.headersFor(connections.url);
     const [body, upgrade] = [this.#upload ?? call.body, call.isWebSocket ? "websocket" : null];
     // With the same `servername` for all requests, undici keeps its connections when `Host` changes.
     connections.http1.dispatch({ method, path, headers, body, upgrade, servername: connections.url }, this);
@@ -198,11 +207,12 @@ export class Http1Exchange implements Exchange<Http1Exchange>, Dispatcher.Dispat
     this.onResponseStart(_, status, headers);
   }
 
-  onResponseStart(_: unknown, status: number, headers: IncomingHttpHeaders, statusText?: string): void {
+  onResponseStart(_: unknown, status: number, headers: IncomingHttpHeaders, statusText = ""): void {
     if (status < 200 && this.#tunnel === null) return;
     this.status = status;
     this.#headers = headers;
-    this.#statusText = statusText;
+    // undici has read it as UTF-8, and Node writes Latin-1.
+    this.#statusText = statusText === "OK" ? statusText : Buffer.from(statusText).toString("latin1");
     this.#resolve(this);
   }
 
@@ -231,12 +241,16 @@ export class Http1Exchange implements Exchange<Http1Exchange>, Dispatcher.Dispat
   #headersForCaller(): string[] {
     const named = namedIn(this.#headers.connection);
     const kept: string[] = [];
+    const length = this.#headers["content-length"];
     for (const [name, value] of Object.entries(this.#headers)) {
-      if (value === undefined || ofOneHop.has(name) || named.includes(name)) continue;
+      if (value === undefined || name === "content-length" || ofOneHop.has(name) || named.includes(name))
+        continue;
       if (typeof value !== "string") kept.push(...value.flatMap((one) => [name, one]));
       else
         kept.push(name, name === "location" ? this.#call.ownLocation(value, this.#connections.url) : value);
     }
+    // Last, because Node changes the encoding of a Content-Disposition that follows it.
+    if (length !== undefined) kept.push("content-length", length);
     return kept;
   }
 
@@ -259,6 +273,8 @@ export class Http1Exchange implements Exchange<Http1Exchange>, Dispatcher.Dispat
   #openTunnel(to: ServerResponse, headers: readonly string[], tunnel: Duplex): void {
     const caller = to.socket!;
     to.writeHead(101, [...headers, "connection", "upgrade", "upgrade", "websocket"]).flushHeaders();
+    // With TLS, the listeners of two pipelines exceed the number at which Node warns.
+    tunnel.setMaxListeners(20);
     pipeline(caller, tunnel, () => {});
     // A server closes its side last (RFC 6455, 7.1.1), so nothing more is expected from the caller.
     pipeline(tunnel, caller, () => caller.destroySoon());
@@ -274,5 +290,5 @@ export function respondWithFailure(to: ServerResponse, { status, code, message }
   };
   // After ambiguous framing, the next request of the connection cannot be found.
   if (status === 400) to.shouldKeepAlive = false;
-  to.writeHead(status, STATUS_CODES[status], headers).end(`${message}\n`);
+  to.writeHead(status, STATUS_CODES[status], headers).end(`${message}\n`, "utf8");
 }

@@ -1,6 +1,7 @@
 /** The connections to the instances of one service. They end some time after their instance has left. */
 
 import { connect, type ClientHttp2Session } from "node:http2";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { buildConnector, Pool } from "undici";
 import { urlOf } from "../client/calls/target.ts";
@@ -65,7 +66,11 @@ export class Connections {
       keepAliveTimeout: proxyLimits.instanceIdleMs,
       maxHeaderSize: proxyLimits.headerBytes,
       // The certificate must name the instance, whatever the `Host` of a request is.
-      connect: (target, done) => open({ ...target, host, servername: "" }, done),
+      connect: (target, done) =>
+        open({ ...target, host, servername: "" }, (...result) => {
+          if (result[0] === null) readAfterReset(result[1]);
+          done(...result);
+        }),
     });
   }
 
@@ -99,6 +104,22 @@ export class Connections {
     for (const { session } of this.#sessions) session.destroy(reason);
     for (const socket of this.#tunnels) socket.destroy();
   }
+}
+
+/**
+ * A server may refuse an upload, and close without reading it. Node destroys a socket whose write fails, and the
+ * refusal would be lost. So such a write never ends here, and the end of the reading side closes the socket.
+ */
+function readAfterReset(socket: Socket): void {
+  type Done = (error?: NodeJS.ErrnoException | null) => void;
+  const unlessReset =
+    (done: Done): Done =>
+    (error) => {
+      if (error?.code !== "EPIPE" && error?.code !== "ECONNRESET") done(error);
+    };
+  const [write, writev] = [socket._write.bind(socket), socket._writev!.bind(socket)];
+  socket._write = (chunk, encoding, done) => write(chunk, encoding, unlessReset(done));
+  socket._writev = (chunks, done) => writev(chunks, unlessReset(done));
 }
 
 /** A machine without power is noticed by TCP this long, and ten probes, after its last packet. */

@@ -111,6 +111,8 @@ export class ServicePort implements Entrance {
 
   #accept(socket: Socket): void {
     this.#sockets.add(socket);
+    // Node's `flushHeaders` names no encoding, and UTF-8 would change the bytes of a header.
+    socket.setDefaultEncoding("latin1");
     const giveUp = (): void => void socket.destroy();
     // Go's and Java's clients open connections that they may use much later.
     socket.setTimeout(proxyLimits.callerIdleMs, giveUp).on("error", giveUp).on("end", giveUp);

@@ -11,9 +11,9 @@ import {
   type ServerResponse,
 } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import { connect } from "node:net";
+import { connect, createServer as createTcpServer } from "node:net";
 import { text } from "node:stream/consumers";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { proxyLimits } from "../../src/proxy/limits.ts";
 import { ProxyMetrics } from "../../src/proxy/metrics.ts";
 import { certificatesFor } from "../support/machine/certificates.ts";
@@ -395,4 +395,81 @@ test("a proxy that stops lets its running calls end", async () => {
   to.end(large);
   await closed;
   expect((await reply).body.length).toBe(large.length);
+});
+
+test("a proxy that stops sends a busy caller away after its response, so that no call is cut", async () => {
+  const a = await byHand();
+  const { url, proxy } = await startProxy({ a });
+  const agent = new Agent({ keepAlive: true });
+  onTestFinished(() => agent.destroy());
+  const reply = ask(url, { method: "POST", agent });
+  const [, to] = await a.next();
+  const drained = proxy.drain();
+  to.end();
+  expect((await reply).headers.connection).toBe("close");
+  await drained;
+});
+
+test("pipelined requests end with their connection", async () => {
+  const waiting = new Set<ServerResponse>();
+  const a = await http1Instance((_, to) => waiting.add(to.on("close", () => waiting.delete(to))));
+  const { port, proxy } = await startProxy({ a });
+  const socket = connect(port, "127.0.0.1");
+  socket.write("GET / HTTP/1.1\r\nhost: a\r\n\r\n".repeat(3));
+  await expect.poll(() => waiting.size).toBe(3);
+  socket.destroy();
+  await expect.poll(() => waiting.size).toBe(0);
+  await proxy.drain();
+});
+
+test.each([
+  ["a small body", "content-length: 3", "abc"],
+  ["no body", "content-length: 0", ""],
+  ["a chunked body", "transfer-encoding: chunked", "3\r\nabc\r\n0\r\n\r\n"],
+  ["a body that comes later", "content-length: 3", null],
+])("text beyond ASCII stays as it is in the head of a response with %s", async (_, framing, body) => {
+  const lines = [
+    "HTTP/1.1 200 Schön €",
+    "x-name: größe €",
+    'content-disposition: inline; filename="größe €"',
+  ];
+  const head = `${lines.toSpliced(1, 0, framing).join("\r\n")}\r\n\r\n`;
+  const server = createTcpServer((socket) => socket.once("data", () => socket.write(head + (body ?? ""))));
+  const caller = connect((await startProxy({ a: await listen(server) })).port, "127.0.0.1");
+  onTestFinished(() => void caller.destroy());
+  caller.write("GET / HTTP/1.1\r\nhost: a\r\n\r\n");
+  expect(String(await once(caller, "data")).split("\r\n")).toEqual(expect.arrayContaining(lines));
+});
+
+test("an Origin that names the proxy names the instance, as Host does, and any other is kept", async () => {
+  const a = await http1Instance(({ headers }, to) => to.end(headers.origin));
+  const { url } = await startProxy({ a });
+  expect((await ask(url, { headers: { origin: url } })).text).toBe(`http://127.0.0.1:${a.port}`);
+  const headers = { origin: "https://shop.example.com", "x-forwarded-for": "1.2.3.4" };
+  expect((await ask(url, { headers })).text).toBe(headers.origin);
+});
+
+test("the refusal of an upload arrives, although the instance closes without reading it", async () => {
+  const refusal = "HTTP/1.1 413 Too large\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
+  const server = createTcpServer((socket) =>
+    socket.once("data", () => socket.write(refusal, () => socket.resetAndDestroy())),
+  );
+  const { url } = await startProxy({ a: await listen(server) });
+  const agent = new Agent({ keepAlive: true });
+  onTestFinished(() => agent.destroy());
+  const body = Buffer.alloc(5_000_000);
+  for (let i = 0; i < 10; i += 1) expect((await ask(url, { method: "POST", body, agent })).status).toBe(413);
+});
+
+test("a WebSocket to an instance with https prints no warning", async () => {
+  const { cert, key, ca } = certificatesFor("n1").of("n1");
+  const server = createTlsServer({ cert, key }).on("upgrade", (_, socket) =>
+    socket.end("HTTP/1.1 101 Go\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\nhello"),
+  );
+  const { url } = await startProxy({ a: { ...(await listen(server)), scheme: "https" } }, { ca: [ca] });
+  const warn = vi.spyOn(process, "emitWarning");
+  onTestFinished(() => warn.mockRestore());
+  const headers = { connection: "Upgrade", upgrade: "websocket" };
+  const [, socket, head] = await once(get(url, { headers }), "upgrade");
+  expect([head + (await text(socket)), warn.mock.calls]).toEqual(["hello", []]);
 });
