@@ -153,7 +153,7 @@ export class Http1Exchange implements Exchange<Http1Exchange>, Dispatcher.Dispat
       this.#reject = reject;
     });
     const { method, path } = call;
-    const headers = call.headersFor(connections.url);
+    const headers = call.headersFor(connections.origin);
     const [body, upgrade] = [this.#upload ?? call.body, call.isWebSocket ? "websocket" : null];
     // With the same `servername` for all requests, undici keeps its connections when `Host` changes.
     connections.http1.dispatch({ method, path, headers, body, upgrade, servername: connections.url }, this);
@@ -247,7 +247,10 @@ export class Http1Exchange implements Exchange<Http1Exchange>, Dispatcher.Dispat
         continue;
       if (typeof value !== "string") kept.push(...value.flatMap((one) => [name, one]));
       else
-        kept.push(name, name === "location" ? this.#call.ownLocation(value, this.#connections.url) : value);
+        kept.push(
+          name,
+          name === "location" ? this.#call.ownLocation(value, this.#connections.origin) : value,
+        );
     }
     // Last, because Node changes the encoding of a Content-Disposition that follows it.
     if (length !== undefined) kept.push("content-length", length);

@@ -40,8 +40,13 @@ export class Instances {
   }
 }
 
+const tlsSchemes = new Set(["https", "grpcs", "wss", "h2", "tls"]);
+
 export class Connections {
+  /** With the instance's own scheme, such as `grpc`. */
   readonly url: string;
+  /** With `http` or `https`. */
+  readonly origin: string;
   readonly http1: Pool;
   /** Since when the instance is down or unlisted. */
   goneAtMs: number | null = null;
@@ -52,14 +57,15 @@ export class Connections {
   constructor(url: string, ca: readonly string[] | undefined) {
     this.url = url;
     this.#ca = ca && [...ca];
-    const { host } = new URL(url);
+    this.origin = url.replace(/^[^:]+/, (scheme) => (tlsSchemes.has(scheme) ? "https" : "http"));
+    const { host } = new URL(this.origin);
     const open = buildConnector({
       timeout: proxyLimits.connectMs,
       keepAliveInitialDelay: keepAliveMs,
       allowH2: false,
       ...(this.#ca && { ca: this.#ca }),
     });
-    this.http1 = new Pool(url, {
+    this.http1 = new Pool(this.origin, {
       allowH2: false,
       headersTimeout: 0,
       bodyTimeout: 0,
@@ -77,7 +83,7 @@ export class Connections {
   /** A connection that has room for one more call, or is not ready yet. */
   http2(): Http2Connection {
     for (const known of this.#sessions) if (known.hasRoom) return known;
-    const session = connect(this.url, {
+    const session = connect(this.origin, {
       ca: this.#ca,
       ...sessionOptions,
       settings: {

@@ -29,9 +29,15 @@ export abstract class ProxiedCall<Response extends Answer> implements Sendable<R
   }
 
   send(url: string): Exchange<Response> {
-    const exchange = this.open(url);
-    this.#exchanges.push(exchange);
-    return exchange;
+    try {
+      const exchange = this.open(url);
+      this.#exchanges.push(exchange);
+      return exchange;
+    } catch (error) {
+      // A listed address may be no valid URL, such as one of IPv6 with a zone.
+      const judge = () => ({ outcome: "unanswered", wasNeverSent: true }) as const;
+      return { response: Promise.reject(error as Error), isConnecting: true, abort: () => {}, judge };
+    }
   }
 
   /** The caller wants no more of the response. */

@@ -174,9 +174,17 @@ test("more streams than an instance takes on one connection are open at once", a
   expect(await Promise.all(first)).toEqual(Array(20).fill("open"));
 });
 
-test("an instance with https is called with its CA", async () => {
+test("a call reaches an instance with the scheme grpc, and goes past an address that is no URL", async () => {
+  const [a, b] = [
+    { host: "::1%lo", port: 1 },
+    { ...(await http2Instance(says("b"))), scheme: "grpc" },
+  ];
+  expect((await askGrpc(http2Caller((await startProxy({ a, b })).url), "order")).text).toBe("b");
+});
+
+test.each(["https", "grpcs"])("an instance with %s is called with its CA", async (scheme) => {
   const { cert, key, ca } = certificatesFor("n1").of("n1");
-  const a = { ...(await listen(createSecureServer({ cert, key }).on("stream", says("a")))), scheme: "https" };
+  const a = { ...(await listen(createSecureServer({ cert, key }).on("stream", says("a")))), scheme };
   expect((await askGrpc(http2Caller((await startProxy({ a }, { ca: [ca] })).url), "")).text).toBe("a");
   expect((await askGrpc(http2Caller((await startProxy({ a })).url), "")).trailers["grpc-message"]).toContain(
     "certificate",
