@@ -167,7 +167,9 @@ export class Http2Exchange implements Exchange<Http2Exchange> {
     this.#call.forgetBody();
     if (from.destroyed) this.#call.dropBody();
     else from.on("close", () => this.#call.dropBody());
-    to.respond(this.#headers, { endStream: !this.#hasBody, waitForTrailers: this.#hasBody, sendDate: false });
+    // A date would show in gRPC's metadata. Node has this option, but its types lack it.
+    const options = { endStream: !this.#hasBody, waitForTrailers: this.#hasBody, sendDate: false };
+    to.respond(this.#headers, options);
     if (!this.#hasBody) return void from.resume();
     to.on("wantTrailers", () => {
       try {

@@ -23,7 +23,8 @@ function respond(
   stream: ServerHttp2Stream,
   trailers: Record<string, string> = { "grpc-status": "0" },
 ): ServerHttp2Stream {
-  stream.respond(grpc, { waitForTrailers: true, sendDate: false });
+  const options = { waitForTrailers: true, sendDate: false };
+  stream.respond(grpc, options);
   return stream.on("wantTrailers", () => stream.sendTrailers(trailers));
 }
 
