@@ -53,6 +53,9 @@ export interface Timeouts {
 /** The server, or a proxy in front of it, cannot respond at the moment. */
 const passingStatuses = new Set([502, 503, 504]);
 
+/** A caller that has waited this long has given up on the instance. An earlier end says nothing about it. */
+const patienceMs = 1_000;
+
 /** False if another instance may give a better response. */
 export function isGood({ response }: Result<Answer>): boolean {
   return response !== null && !passingStatuses.has(response.status);
@@ -87,6 +90,7 @@ export class RunningAttempt<Response extends Answer> {
   readonly #exchange: Exchange<Response>;
   #cancelTimeout: Cancel | undefined;
   #isCancelled = false;
+  #wasOvertaken = false;
 
   constructor(
     callee: Callee,
@@ -110,9 +114,10 @@ export class RunningAttempt<Response extends Answer> {
     );
   }
 
-  /** Its response is not needed any more. */
-  cancel(): void {
+  /** Its response is not needed any more. `wasOvertaken`: because a later attempt was much quicker. */
+  cancel(wasOvertaken = false): void {
     this.#isCancelled = true;
+    this.#wasOvertaken = wasOvertaken;
     this.#exchange.abort();
   }
 
@@ -128,10 +133,18 @@ export class RunningAttempt<Response extends Answer> {
     // No instance can respond to a call that has no time left.
     const isFair = !isUnwanted && mistake === undefined && responseMs > 0;
     if (wasNeverSent) this.sent = false;
-    this.#over(isFair ? outcome : "cancelled", null, error);
+    const isGivenUp = this.#wasOvertaken || signal?.aborted === true;
+    this.#over(isFair ? outcome : isGivenUp && this.#seemsFrozen ? "unanswered" : "cancelled", null, error);
     signal?.throwIfAborted();
     if (!isUnwanted && mistake !== undefined) throw mistake;
     return { target: this.target, response: null, error, sent: this.sent };
+  }
+
+  /** The only instance of a canary gets its share however slow it looks, so it must be ejected also without a timeout of ours. */
+  get #seemsFrozen(): boolean {
+    return (
+      this.target.respondedAt < this.#startedAt && this.#callee.clock.now() - this.#startedAt >= patienceMs
+    );
   }
 
   /** Gives up at `atMs` if there is no connection, and at `responseMs` in any case. */

@@ -204,6 +204,7 @@ async function hedge<Response extends Answer>(
   const other = service.balancer.pick(call.pick, call.tried);
   if (other === undefined || !service.budget.take()) return first.result;
   call.tried.add(other);
+  const hedgedAt = service.clock.now();
   const second = start(service, call, other, number);
   const good = [first, second].map(async ({ result }) => {
     const settled = await result;
@@ -211,7 +212,8 @@ async function hedge<Response extends Answer>(
     return settled;
   });
   const winner = await Promise.any(good).catch(() => second.result);
-  for (const one of [first, second]) if (one.target !== winner.target) one.cancel();
+  if (winner.target === other) first.cancel(service.clock.now() - hedgedAt < call.hedgeAfterMs);
+  else second.cancel();
   return winner;
 }
 

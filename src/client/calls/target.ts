@@ -38,6 +38,8 @@ export class Target {
   credit = 0;
   /** The weight, less while the target warms up. Set by the balancer. */
   weight = 0;
+  /** When it last sent the headers of a response. */
+  respondedAt = Number.NEGATIVE_INFINITY;
   ejectedUntil = Number.NEGATIVE_INFINITY;
   readonly #listedAt: number;
   /** Since when requests have been under way without any response. */
@@ -86,6 +88,7 @@ export class Target {
   finished(outcome: RequestOutcome, status: number | null, tookMs: number, now: number): boolean {
     this.pending -= 1;
     this.#silentSince = now;
+    if (status !== null) this.respondedAt = now;
     const isError = status !== null && (status >= 500 || status === 429);
     // A refused connection or an error is quick, but that does not make the target attractive.
     if ((outcome === "answered" && !isError) || tookMs > this.#measuredMs(now)) this.#measure(tookMs, now);

@@ -390,3 +390,33 @@ test("fetch takes a URL or a Request, also without its service, and the body of 
   expect(b.seen).toEqual(["POST /pay?now", "GET /one?two", "GET /text"]);
   await expect(send("text")).rejects.toThrow('the path must start with a slash, such as "/text"');
 });
+
+test.each([
+  { what: "after a second of silence", waitMs: 1_000, answersOthers: false, ejected: ["a"] },
+  { what: "early", waitMs: 500, answersOthers: false, ejected: [] },
+  { what: "at an instance that answers others", waitMs: 1_000, answersOthers: true, ejected: [] },
+])("a caller that gives up $what ejects $ejected", async ({ waitMs, answersOthers, ejected }) => {
+  const a = await startProvider("a", (_, path) => (path === "/poll" ? "hang" : 200));
+  const { echo, clock } = await start({ a, b: await startProvider("b") }, { policy: ([first]) => first });
+  const giveUp = new AbortController();
+  const call = echo.fetch("/poll", { signal: giveUp.signal });
+  await expect.poll(() => a.seen).toHaveLength(1);
+  await clock.advance(waitMs);
+  if (answersOthers) await textFrom(echo);
+  giveUp.abort();
+  await expect(call).rejects.toMatchObject({ name: "AbortError" });
+  expect(echo.ejected.map(({ id }) => id)).toEqual(ejected);
+});
+
+test("a silent instance that a hedge overtakes is ejected", async () => {
+  const a = await startProvider("a", () => "hang");
+  const { echo, clock } = await start(
+    { a, b: await startProvider("b") },
+    { policy: ([first]) => first, hedgeAfterMs: 2_000 },
+  );
+  const call = textFrom(echo);
+  await expect.poll(() => a.seen).toHaveLength(1);
+  await clock.advance(2_000);
+  expect(await call).toBe("b");
+  await expect.poll(() => echo.ejected.map(({ id }) => id)).toEqual(["a"]);
+});
