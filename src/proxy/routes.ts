@@ -27,7 +27,7 @@ export function parseRoute(text: string): Route {
   return route;
 }
 
-/** The environment variable with the URL of the service: `ORDERS_URL` for `orders`. */
+/** How the environment variables of the service begin: `ORDERS` for `orders`. */
 export function variableOf({ service }: Route): string {
-  return `${service.toUpperCase().replaceAll(/[^A-Z0-9]/g, "_")}_URL`;
+  return service.toUpperCase().replaceAll(/[^A-Z0-9]/g, "_");
 }

@@ -120,8 +120,8 @@ once. SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are passed on. Processes that the pro
 status is the program's.
   ${rollcall} run --service web --port 8080 --restart -- node server.js
 
---call orders sets ORDERS_URL. Its port works from before the program starts until it has ended, and prefers the instances
-of --zone. The service is written as for the command proxy.
+--call orders sets ORDERS_URL, and ORDERS_ADDRESS for gRPC. The port works from before the program starts until it has
+ended, and prefers the instances of --zone. The service is written as for the command proxy.
   ${rollcall} run --call orders --call payments,version=v2 -- python3 report.py
 
 With --singleton, the program starts when this process is elected. If the leadership is lost, the program gets SIGTERM, and

@@ -59,11 +59,15 @@ export async function withProxy<Result>(
   const names = routes.map(variableOf);
   const twice = names.find((name, i) => names.indexOf(name) < i);
   if (twice !== undefined)
-    throw usageFailure(`Two services of --call would both be ${twice}. Use \`${rollcall} proxy\` for one.`);
+    throw usageFailure(
+      `Two services of --call would both be ${twice}_URL. Use \`${rollcall} proxy\` for one.`,
+    );
   const { proxy, stop } = await startProxy(context, routes, flags, "127.0.0.1");
-  return work(Object.fromEntries(proxy.routes.map(({ route, url }) => [variableOf(route), url]))).finally(
-    stop,
-  );
+  const variables = proxy.routes.flatMap(({ route, url }) => [
+    [`${variableOf(route)}_URL`, url],
+    [`${variableOf(route)}_ADDRESS`, url.replace("http://", "")],
+  ]);
+  return work(Object.fromEntries(variables)).finally(stop);
 }
 
 /** `host`: where the ports listen. */

@@ -52,7 +52,8 @@ test("calls outlast the registry and the proxy's own restart, and no instance se
 
 test("the port of run --call works until the program has ended, also after SIGTERM", async () => {
   const { server } = await startOrders();
-  const ask = "console.log(when, await (await fetch(process.env.ORDERS_URL)).text())";
+  const ask =
+    "console.log(when, await (await fetch(when === `first` ? process.env.ORDERS_URL : `http://` + process.env.ORDERS_ADDRESS)).text())";
   const script = `const ask = async (when) => ${ask}; process.on("SIGTERM", () => ask("last").then(() => process.exit(7))); ask("first"); setInterval(() => {}, 1000)`;
   const program = new ShellProcess(`${command} run ${server} --call orders -- node -e '${script}'`);
   await program.printed("first a");

@@ -29,7 +29,7 @@ func main() {
 	case "http":
 		keepCalling(withHTTP(url))
 	case "grpc":
-		keepCalling(withGRPC(url))
+		keepCalling(withGRPC(os.Getenv("ORDERS_ADDRESS")))
 	}
 }
 
@@ -85,8 +85,8 @@ func withHTTP(url string) func() (string, error) {
 	}
 }
 
-func withGRPC(url string) func() (string, error) {
-	client, err := grpc.NewClient(strings.TrimPrefix(url, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
+func withGRPC(address string) func() (string, error) {
+	client, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		panic(err)
 	}
