@@ -1,11 +1,11 @@
 /**
  * A traffic split for protocols that have only weights: their lists show weights that add up to each version's share.
- * Stored weights stay as they are.
+ * Stored weights stay as they are. A list of bare addresses can only leave out a version at 0%.
  */
 
 import { scaleFor, type Weighted } from "../../base/lib/split-scale.ts";
-import { finish } from "../../base/lib/steps.ts";
-import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
+import { filterInSteps, finish, type Steps } from "../../base/lib/steps.ts";
+import { sumOf, type TrafficSplit } from "../../base/lib/traffic-split.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { versionOf } from "../../state/registry/labels.ts";
 import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
@@ -20,6 +20,25 @@ export function splitOf(registry: MachineView, [first]: readonly Instance[]): Tr
 export function weightedIfUp(instance: Instance): Weighted | undefined {
   const shown = effective(instance);
   return shown.status === "up" ? { version: versionOf(shown), weight: shown.weight } : undefined;
+}
+
+/**
+ * For a list that gives its reader nothing to filter by. `selected`: all that the query selects, before any cut to size.
+ * The versions at 0% stay if no other instance can be called, because a forgotten split must not stop a service.
+ */
+export function* withoutVersionsAtZero(
+  split: TrafficSplit,
+  selected: readonly Instance[],
+): Steps<readonly Instance[]> {
+  if (split.length === 0) return selected;
+  const [percents, ofOthers] = [new Map<string | null, number>(split), 100 - sumOf(split)];
+  let isCallable = false;
+  const kept = yield* filterInSteps(selected, (instance) => {
+    const hasShare = (percents.get(versionOf(effective(instance))) ?? ofOthers) > 0;
+    isCallable ||= hasShare && (weightedIfUp(instance)?.weight ?? 0) > 0;
+    return hasShare;
+  });
+  return isCallable ? kept : selected;
 }
 
 type Metadata = Readonly<Record<string, string>>;
