@@ -6,7 +6,6 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { revisionIn } from "../../serving/listeners/http/parameters.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { Feed, Feeds, FeedSubscriber } from "../../serving/follow/feeds.ts";
 import { policies } from "../../serving/policy.ts";
@@ -19,6 +18,7 @@ import { WatchedNames } from "../../serving/follow/watched-names.ts";
 import { ReadBudget } from "../common/read-budget.ts";
 import { ResponseEncoder, type EncodedResponse } from "./responses.ts";
 import { encodeAssignment, type Assignment, type Assignments } from "./assignments.ts";
+import { catchUpWith } from "./catch-up.ts";
 import { servicesTopic, type ServiceNames } from "./clusters.ts";
 import { any, type ClientNode, type DiscoveryRequest, type DiscoveryResponse } from "./messages.ts";
 import { wantedBy } from "./names.ts";
@@ -73,7 +73,7 @@ async function admit(
   feeds: XdsFeeds,
   call: GrpcCall,
   stream: XdsStream,
-  { node, versionInfo }: DiscoveryRequest,
+  { node }: DiscoveryRequest,
 ): Promise<Client> {
   // gRPC cannot send a token in a header.
   const caller = await call.caller.admit(
@@ -84,9 +84,8 @@ async function admit(
   subscription.bind(caller);
   // Envoy's clusters are all services that the token covers.
   subscription.adoptsGrantsIf((now, before) => now.seesSameServices(before));
-  // The client may come from a member that was further ahead. It must not get anything older than it has.
-  const minRevision = revisionIn(caller.member.clusterId, versionInfo);
-  await caller.read({ minRevision, waitMs: caller.core.limits.watch.behindWaitMs });
+  // A member that has just started replays its log first.
+  await caller.read({ waitMs: caller.core.limits.watch.behindWaitMs });
   const client = new Client(feeds, caller, stream, node);
   subscription.waitInDrains(client);
   subscription.allowMove();
@@ -143,10 +142,14 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
     this.#namespace = metadataOf(node, "namespace") ?? caller.namespace;
   }
 
-  async respond({ typeUrl, resourceNames, responseNonce, errorDetail }: DiscoveryRequest): Promise<void> {
+  async respond(request: DiscoveryRequest): Promise<void> {
+    const { typeUrl, versionInfo, resourceNames, responseNonce, errorDetail } = request;
     const type = typeOf.get(typeUrl);
     // There are no resources of other types, such as secrets.
-    if (type === undefined || this.#hasLeft) return;
+    if (type === undefined) return;
+    // Each type has its own version, and clients ask for the types in any order.
+    if (!this.#asked.has(type)) await catchUpWith(this.#caller, versionInfo);
+    if (this.#hasLeft) return;
     if (resourceNames.length > namesMax[type])
       throw new GrpcError("resourceExhausted", `a request for type ${type} can have ${namesMax[type]} names`);
     const asked = this.#asked.get(type) ?? {

@@ -2,9 +2,11 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer, get, type IncomingMessage } from "node:http";
+import { connect } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
 import { TestCluster } from "../../support/clusters/cluster.ts";
 import { freePorts } from "../../support/machine/free-ports.ts";
@@ -261,4 +263,54 @@ test("Envoy leaves a zone whose only instance is dead, and passes WebSockets on"
     IncomingMessage,
   ];
   expect(statusCode).toBe(101);
+});
+
+test("programs in four languages and Envoy do not get a removed instance back from a member that lags", async (context) => {
+  needs(context, "envoy");
+  const commands = ["go", "java", "node", "python"].map((language) => build(context, `xds/${language}`));
+  const { cluster, balancer } = await startServers("xds-listen", { tokens });
+  const [first, lagging, third] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+  const [port] = await freePorts(1);
+  const file = await bootstrap(balancer);
+  // On many machines this name also has an IPv6 address, at which nothing listens.
+  const envoyFile = await bootstrap(
+    `${balancer.replace("127.0.0.1", "localhost")} --envoy 127.0.0.1:${port}`,
+  );
+  new ShellProcess(`envoy -c ${envoyFile} --concurrency 1 --use-dynamic-base-id`);
+  const consumers = commands.map(
+    (command) => new ShellProcess(`env GRPC_XDS_BOOTSTRAP=${file} ${command} xds:///names`),
+  );
+  const callEnvoy = async (): Promise<string> => {
+    const session = connect(`http://127.0.0.1:${port}`).on("error", () => {});
+    const request = session.request({ ":authority": "names", ":path": "/Names/Get" });
+    return await text(request).finally(() => session.close());
+  };
+  /** Lists a provider in place of the last one, which keeps running. */
+  const moveTo = async (name: string): Promise<Provider> => {
+    const provider = await provide(name);
+    await write(first, "PUT", "only", { ...common, port: provider.port });
+    await Promise.all(consumers.map((consumer) => consumer.printed(`answers from ${name}\n`)));
+    await waitFor(async () => (await callEnvoy()).includes(name), { what: `Envoy calls ${name}` });
+    return provider;
+  };
+
+  await moveTo("early");
+  const removed = await moveTo("removed");
+  await cluster.sameState();
+  await lagging.kill("SIGTERM");
+  await moveTo("current");
+  const { calls } = removed;
+  await Promise.all([first.kill(), third.kill()]);
+  lagging.start();
+  const haveTried = async (): Promise<boolean> => {
+    await callEnvoy();
+    const { body } = await cluster.request<string>(lagging, "GET", "/metrics");
+    const ended = body.matchAll(/^rollcall_http_request_duration_seconds_count.*StreamAggregated.* (\d+)$/gm);
+    return ended.reduce((sum, [, count]) => sum + Number(count), 0) >= 3 * (consumers.length + 1);
+  };
+  await waitFor(haveTried, { what: "the clients try the lagging member several times", withinMs: 120_000 });
+
+  first.start();
+  await moveTo("latest");
+  expect(removed.calls).toBe(calls);
 });

@@ -11,7 +11,7 @@ import type { TrafficSplit } from "../../../src/base/lib/traffic-split.ts";
 import type { Declaration } from "../../../src/state/registry/model.ts";
 import { register } from "../../support/values/commands.ts";
 import { LocalMember } from "../../support/clusters/local-member.ts";
-import { XdsClient } from "../../support/clients/xds-client.ts";
+import { XdsClient, type Answer, type ResourceType } from "../../support/clients/xds-client.ts";
 import { serve, type Served, type ServeOptions } from "../native/harness.ts";
 
 interface ServedXds extends Served {
@@ -116,16 +116,72 @@ test("an answer that a client refuses is not sent again, and later ones are", as
   expect((await client.next()).resources).toMatchObject([{ endpoints: [{}] }]);
 });
 
-test("a client that comes from a member that is further ahead waits until this one is as new", async () => {
+function ordersOf<Item>(items: readonly Item[]): Item[][] {
+  if (items.length === 0) return [[]];
+  return items.flatMap((first, i) => ordersOf(items.toSpliced(i, 1)).map((rest) => [first, ...rest]));
+}
+
+const orders = ordersOf<ResourceType>(["listener", "route", "cluster", "endpoints"]);
+
+/** A client comes back with the endpoints of `version`. Its other resources are as old as its subscription. */
+async function endpointsAfterMove(
+  port: number,
+  order: readonly ResourceType[],
+  version: string,
+): Promise<Answer> {
+  const client = new XdsClient(port);
+  for (const type of order)
+    client.ask(type, ["web"], { version: type === "endpoints" ? version : "c-test:0" });
+  for (;;) {
+    const answer = await client.next();
+    if (answer.type === "endpoints") return answer;
+  }
+}
+
+test.for([
+  ["is further ahead", "c-test:2"],
+  ["is of another cluster", "c-other:1"],
+] as const)(
+  "a member without a leader sends no endpoints to a client whose last member %s, in any order of the types",
+  async ([, version]) => {
+    const { xdsPort, member } = await serveXds();
+    member.commit(register("removed"));
+    member.leaderId = null;
+    for (const order of orders)
+      await expect(endpointsAfterMove(xdsPort, order, version), order.join()).rejects.toThrow("no leader");
+  },
+);
+
+test("a member without a leader serves new clients, and clients that are not ahead of it", async () => {
   const { xdsPort, member } = await serveXds();
-  const client = new XdsClient(xdsPort);
-  client.ask("endpoints", ["web"], { version: "c-test:2" });
-  for (const id of ["a1", "a2"]) member.commit(register(id));
-  expect((await client.next()).version).toBe("c-test:2");
-  // Revisions of another cluster say nothing here.
-  const stranger = new XdsClient(xdsPort);
-  stranger.ask("endpoints", ["web"], { version: "c-other:900" });
-  expect((await stranger.next()).version).toBe("c-test:2");
+  member.commit(register("a1"));
+  member.leaderId = null;
+  for (const version of ["", "c-test:0", "c-test:1"])
+    expect((await endpointsAfterMove(xdsPort, orders[0]!, version)).version).toBe("c-test:1");
+});
+
+test("a lagging member catches up first, in any order of the types, also if another client has the old endpoints", async () => {
+  const { xdsPort, member } = await serveXds();
+  const leader = new LocalMember("n2");
+  const read = member.read.bind(member);
+  // As in Raft, a linearizable read ends when the member has applied what the leader has committed.
+  member.read = (options) => {
+    if (options.consistency === "linearizable") member.catchUp(leader);
+    return read(options);
+  };
+  await endpointsAfterMove(xdsPort, ["endpoints"], "");
+  for (const [i, order] of orders.entries()) {
+    leader.commit(register(`i${i}`, { port: 8_000 + i }));
+    const { resources } = await endpointsAfterMove(xdsPort, order, `c-test:${leader.registry.revision}`);
+    expect(JSON.stringify(resources), order.join()).toContain(`"port_value":${8_000 + i}`);
+  }
+});
+
+test("after a restore, or a reset of all disks, a client gets what the leader has", async () => {
+  const { xdsPort, member } = await serveXds();
+  member.commit(register("a1"));
+  for (const version of ["c-other:900", "c-test:900", "from another control plane"])
+    expect((await endpointsAfterMove(xdsPort, orders[0]!, version)).version).toBe("c-test:1");
 });
 
 test("the token is in the metadata of the node, and what it does not cover has no instances", async () => {
