@@ -110,6 +110,8 @@ function memberCluster(members: readonly HostAndPort[]): object {
   return {
     name: "rollcall",
     type: "STRICT_DNS",
+    // By default Envoy uses only the IPv6 addresses of a name that has any, and members at 0.0.0.0 do not listen there.
+    dns_lookup_family: "ALL",
     connect_timeout: "1s",
     load_assignment: {
       cluster_name: "rollcall",
