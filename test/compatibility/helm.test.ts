@@ -198,10 +198,42 @@ test("a load balancer does not publish DNS, which has no tokens", (context) => {
   });
 });
 
+test("the ServiceMonitor scrapes each member once, as the job that the alerts select", (context) => {
+  needs(context, "helm");
+  const rules = readFileSync(`${deploy}/../monitoring/alerts.yml`, "utf8");
+  const [job, ...others] = new Set(rules.matchAll(/\bjob="(.*?)"/g).map(([, name]) => name));
+  expect(others).toEqual([]);
+  const values = {
+    gateways: ["dns"],
+    dnsReads: "services",
+    service: { labels: { "app.kubernetes.io/name": "registry" } },
+    serviceMonitor: { tokenSecret: "scraper", labels: { release: "stack" } },
+  };
+  const words = ["template", "blue", `${deploy}/chart`, "--namespace", "infra", "--values", "-"];
+  const text = execFileSync("helm", words, { input: JSON.stringify(values), encoding: "utf8" });
+  const documents = parseAllDocuments(text).map((document) => document.toJS());
+  const { metadata, spec } = documents.find(({ kind }) => kind === "ServiceMonitor");
+  const isSelected = (one: Json): boolean =>
+    Object.entries(spec.selector.matchLabels).every(([name, value]) => one.metadata.labels[name] === value);
+  const services = documents.filter((one) => one.kind === "Service" && isSelected(one));
+  expect(services).toMatchObject([{ spec: { publishNotReadyAddresses: true } }]);
+  expect(services[0].spec.ports).toContainEqual({ name: spec.endpoints[0].port, port: 7401 });
+  expect(metadata.labels.release).toBe("stack");
+  expect(spec.endpoints).toMatchObject([
+    {
+      scheme: "https",
+      tlsConfig: { ca: { secret: { name: "blue", key: "ca.crt" } }, serverName: "blue.infra.svc" },
+      authorization: { credentials: { name: "scraper", key: "token" } },
+      relabelings: [{ targetLabel: "job", replacement: job }],
+    },
+  ]);
+  expect(() => made({ serviceMonitor: { labels: { release: "stack" } } })).toThrow("needs a token");
+});
+
 test("the values that 1.0.0 did not have may be absent, as with --reuse-values", (context) => {
   needs(context, "helm");
   const names =
-    "podLabels priorityClassName podSecurityContext securityContext openShift affinity topologySpreadConstraints service";
+    "podLabels priorityClassName podSecurityContext securityContext openShift affinity topologySpreadConstraints service serviceMonitor";
   const absent = Object.fromEntries(names.split(" ").map((name) => [name, null]));
   for (const kind of ["StatefulSet", "Deployment", "Service"])
     expect(made({ links, ...absent }, kind)).toEqual(made({ links }, kind));

@@ -81,5 +81,12 @@ service:
   # For all services.
   labels: {}
 
+# For the Prometheus Operator. Set `tokenSecret` to create a ServiceMonitor: src/manual/kubernetes.md.
+serviceMonitor:
+  # A secret whose key `token` has a token with the right read.
+  tokenSecret: ""
+  # The labels by which your Prometheus selects ServiceMonitors.
+  labels: {}
+
 # Whether a machine may run several members. For trials only.
 sharedMachines: false
