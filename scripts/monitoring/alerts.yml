@@ -1,7 +1,7 @@
 # Alert rules for Prometheus. They expect that the job is called rollcall, as in prometheus.yml beside this file.
 # critical: clients are affected, or will be after one more failure. warning: it can wait until the morning.
-# The members diagnose problems, as for `rollcall doctor`. These rules add what a single member cannot see: that no
-# member responds, and what happens repeatedly.
+# The members diagnose problems, as for `rollcall doctor`. These rules add what a single member cannot see: that
+# Prometheus gets no metrics, and what happens repeatedly.
 # runbook_url leads to the manual in the console. Set the external label console_url to the console's address.
 groups:
   - name: rollcall
@@ -11,6 +11,33 @@ groups:
         expr: >
           max by (job, namespace, service, code) (label_replace(label_replace(rollcall_service_problem{job="rollcall"},
           "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)"))
+      # Without metrics all other rules are silent, so these three say why there are none.
+      - alert: RollcallNoTargets
+        expr: absent(up{job="rollcall"})
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus has no target in the job rollcall, so no other alert about Rollcall can fire.
+          action: "If the members run, correct the job's name or its service discovery. See whether they do: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/monitoring/no-targets"
+      - alert: RollcallWrongJobName
+        # A second job may scrape the members too, or those of another cluster.
+        expr: count by (job) (rollcall_raft_has_leader{job!="rollcall"}) unless on () up{job="rollcall"}
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Prometheus scrapes members as the job {{ $labels.job }}, but the alerts select the job rollcall."
+          action: "Rename the job to rollcall. In a ServiceMonitor, set jobLabel: app.kubernetes.io/name"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/monitoring/wrong-job-name"
+      - alert: RollcallScrapeFails
+        # `up` is 0 after a refusal too, and no series tells that from a member that is down.
+        expr: max by (job) (up{job="rollcall"}) == 0
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus cannot scrape any member: its token is refused, TLS fails, or all members are down or out of reach."
+          action: "Prometheus' page /targets shows the error. See whether the cluster works: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/monitoring/failed-scrapes"
       - alert: RollcallServiceEmpty
         expr: max by (job, namespace, service) (service:rollcall_service_problem:max{code="service_empty"}) > 0
         for: 1m
@@ -117,13 +144,12 @@ groups:
           action: "See which, and what to do: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_protected"
       - alert: RollcallNoLeader
-        # A member that is cut off knows no leader either, so all must say it. If no member answers, only `up` is left.
-        expr: >
-          (max by (job) (rollcall_raft_has_leader{job="rollcall"}) or max by (job) (up{job="rollcall"})) == 0
+        # A member that is cut off knows no leader either, so all must say it.
+        expr: max by (job) (rollcall_raft_has_leader{job="rollcall"}) == 0
         for: 15s
         labels: { severity: critical }
         annotations:
-          summary: No member knows a leader, so nothing can be registered or changed.
+          summary: No member that Prometheus can scrape knows a leader, so nothing can be registered or changed there.
           action: "A majority of the voters must be up and reach each other. See which do: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/no_leader"
       - alert: RollcallOneFailureLeft
@@ -182,12 +208,13 @@ groups:
           action: "See which file to correct: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/start_fails"
       - alert: RollcallMemberDown
-        expr: up{job="rollcall"} == 0
+        # If all scrapes fail, RollcallScrapeFails says so once.
+        expr: up{job="rollcall"} == 0 and on (job) max by (job) (up{job="rollcall"}) == 1
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not respond."
-          action: "If its process has exited, restart it: it resumes from its data folder. If not: rollcall doctor"
+          summary: "{{ $labels.instance }} does not respond, or refuses the scrape."
+          action: "If its process has exited, restart it: it resumes from its data folder. If not, see the error on Prometheus' page /targets, and: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/member_down"
       - alert: RollcallMemberNotReady
         # Without a leader no member is ready, and RollcallNoLeader says so once.

@@ -45,6 +45,15 @@ function down(...members: readonly string[]): Record<string, string> {
   return Object.fromEntries(names.map((name) => [name, name.startsWith("up ") ? steady(0) : missing]));
 }
 
+function all(change: (values: string) => string): Record<string, string> {
+  return Object.fromEntries(Object.entries(healthy).map(([name, values]) => [name, change(values)]));
+}
+
+const otherJob = {
+  'up n1 job="rollcall-members"': steady(1),
+  'rollcall_raft_has_leader n1 job="rollcall-members"': steady(1),
+};
+
 test.for<[string, Record<string, string>, readonly string[]]>([
   ["three members are well", {}, []],
   [
@@ -73,7 +82,24 @@ test.for<[string, Record<string, string>, readonly string[]]>([
     },
     ["RollcallMemberDown", "RollcallNoLeader"],
   ],
-  ["all members are down", down("n1", "n2", "n3"), ["RollcallMemberDown", "RollcallNoLeader"]],
+  ["all members are down, or refuse the scrape", down("n1", "n2", "n3"), ["RollcallScrapeFails"]],
+  ["there never was a target", all(() => missing), ["RollcallNoTargets"]],
+  [
+    "all members leave service discovery",
+    all((values) => `${values.split("x")[0]}x20 stale`),
+    ["RollcallNoTargets"],
+  ],
+  [
+    "service discovery is empty for half a minute",
+    all((values) => `${values.split("x")[0]}x20 stale _ ${values}`),
+    [],
+  ],
+  [
+    "the job has another name",
+    { ...all(() => missing), ...otherJob },
+    ["RollcallNoTargets", "RollcallWrongJobName"],
+  ],
+  ["a second job scrapes the members too", otherJob, []],
   ["a learner is down", { [problem("n1", "member_down", "n4")]: steady(1) }, []],
   [
     "a member is cut off from the leader",
@@ -274,7 +300,8 @@ test.for([
 function complaintsOf(changes: Record<string, string>, expected: object): string | null {
   const series = Object.entries({ ...healthy, ...changes }).map(([name, values]) => {
     const [metric, member, ...labels] = name.split(" ");
-    const identity = [`job="rollcall"`, `instance="${member}:7401"`, `member="${member}"`, ...labels];
+    const job = labels.some((label) => label.startsWith("job=")) ? [] : [`job="rollcall"`];
+    const identity = [...job, `instance="${member}:7401"`, `member="${member}"`, ...labels];
     return { series: `${metric}{${identity.join()}}`, values };
   });
   const folder = mkdtempSync(join(tmpdir(), "rollcall-alerts-"));

@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { freePorts } from "../../support/machine/free-ports.ts";
@@ -65,4 +65,48 @@ scrape_configs:
   await cluster.member("n1").kill();
   // Nobody renews the lease of n3.
   await scrapes("eureka_sd n2", "http_sd n2");
+});
+
+test("the alerts name the cause when Prometheus gets no metrics from a cluster that is well", async (context) => {
+  needs(context, "prometheus");
+  const { cluster, addresses } = await startServers(null, { size: 1 });
+  const [port] = await freePorts(1);
+  const url = `http://127.0.0.1:${port}`;
+  const rules = readFileSync(new URL("../../../scripts/monitoring/alerts.yml", import.meta.url), "utf8");
+  writeFileSync(join(cluster.folder, "alerts.yml"), rules);
+  const file = join(cluster.folder, "prometheus.yml");
+  const configure = (job: string, token: string, targets: readonly string[]): void => {
+    const scrape = { job_name: job, authorization: { credentials: token }, static_configs: [{ targets }] };
+    const global = { scrape_interval: "1s", evaluation_interval: "1s" };
+    writeFileSync(file, JSON.stringify({ global, rule_files: ["alerts.yml"], scrape_configs: [scrape] }));
+  };
+  configure("rollcall", "consumer", []);
+  const storage = join(cluster.folder, "prometheus");
+  new ShellProcess(
+    `prometheus --config.file=${file} --storage.tsdb.path=${storage} --web.listen-address=127.0.0.1:${port} --web.enable-lifecycle`,
+  );
+  const reconfigure = async (job: string, token: string): Promise<void> => {
+    configure(job, token, addresses);
+    expect((await fetch(`${url}/-/reload`, { method: "POST" })).status).toBe(200);
+  };
+  /** Pending alerts count too. A busy machine makes a member slow. */
+  const raises = async (...expected: readonly string[]): Promise<void> => {
+    const isSo = async (): Promise<true> => {
+      const { data } = (await (await fetch(`${url}/api/v1/alerts`)).json()) as {
+        data: { alerts: readonly Pick<Target, "labels">[] };
+      };
+      const names = data.alerts.map(({ labels }) => labels["alertname"]!);
+      expect(names.filter((name) => !name.endsWith("Slow")).toSorted()).toEqual(expected);
+      return true;
+    };
+    await waitFor(isSo, { what: `the alerts are [${expected.join()}]` });
+  };
+
+  await raises("RollcallNoTargets");
+  await reconfigure("rollcall-members", "consumer");
+  await raises("RollcallNoTargets", "RollcallWrongJobName");
+  await reconfigure("rollcall", "wrong");
+  await raises("RollcallScrapeFails");
+  await reconfigure("rollcall", "consumer");
+  await raises();
 });
