@@ -22,6 +22,11 @@ export function weightedIfUp(instance: Instance): Weighted | undefined {
   return shown.status === "up" ? { version: versionOf(shown), weight: shown.weight } : undefined;
 }
 
+export function hasShare(split: TrafficSplit, instance: Instance): boolean {
+  const own = versionOf(effective(instance));
+  return (split.find(([version]) => version === own)?.[1] ?? 100 - sumOf(split)) > 0;
+}
+
 /**
  * For a list that gives its reader nothing to filter by. `selected`: all that the query selects, before any cut to size.
  * The versions at 0% stay if no other instance can be called, because a forgotten split must not stop a service.
@@ -31,12 +36,11 @@ export function* withoutVersionsAtZero(
   selected: readonly Instance[],
 ): Steps<readonly Instance[]> {
   if (split.length === 0) return selected;
-  const [percents, ofOthers] = [new Map<string | null, number>(split), 100 - sumOf(split)];
   let isCallable = false;
   const kept = yield* filterInSteps(selected, (instance) => {
-    const hasShare = (percents.get(versionOf(effective(instance))) ?? ofOthers) > 0;
-    isCallable ||= hasShare && (weightedIfUp(instance)?.weight ?? 0) > 0;
-    return hasShare;
+    if (!hasShare(split, instance)) return false;
+    isCallable ||= (weightedIfUp(instance)?.weight ?? 0) > 0;
+    return true;
   });
   return isCallable ? kept : selected;
 }

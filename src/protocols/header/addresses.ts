@@ -6,18 +6,22 @@
 import type { Caller } from "../../serving/contract.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { hostAndPort, withoutBrackets } from "../../base/lib/host-and-port.ts";
-import { statusOf, type Declaration } from "../../state/registry/model.ts";
-import { mapInSteps } from "../../base/lib/steps.ts";
+import { statusOf, type Declaration, type Instance } from "../../state/registry/model.ts";
+import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/overload/long-work.ts";
+import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
+import { splitOf, withoutVersionsAtZero } from "../common/split-weights.ts";
 
 type Address = Pick<Declaration, "scheme" | "host" | "port">;
 
 export function addressesOf(caller: Caller, namespace: string, service: string): Promise<string[]> {
   const instances = caller.view.instances(namespace, service);
-  return inTurns(
-    mapInSteps(instances, (one) => (statusOf(one) === "up" ? writeAddress(one.declared) : undefined)),
-    caller,
-  );
+  return inTurns(calledAmong(instances, splitOf(caller.view, instances)), caller);
+}
+
+function* calledAmong(instances: readonly Instance[], split: TrafficSplit): Steps<string[]> {
+  const kept = yield* withoutVersionsAtZero(split, instances);
+  return yield* mapInSteps(kept, (one) => (statusOf(one) === "up" ? writeAddress(one.declared) : undefined));
 }
 
 function writeAddress({ scheme, host, port }: Address): string {

@@ -17,7 +17,9 @@ import type { ServingCore } from "../../serving/contract.ts";
 import { policies } from "../../serving/policy.ts";
 import { datagram } from "../../serving/request.ts";
 import { effective, type Instance } from "../../state/registry/model.ts";
-import type { RegistryView } from "../../state/registry/view.ts";
+import type { MachineView } from "../../state/machine/view.ts";
+import { finish } from "../../base/lib/steps.ts";
+import { splitOf, withoutVersionsAtZero } from "../common/split-weights.ts";
 import { decodePacket } from "../dns/messages.ts";
 import { labelOfIp } from "../dns/names.ts";
 
@@ -88,12 +90,14 @@ export async function respond(
   return responses;
 }
 
-function responsesTo(query: DecodedPacket, registry: RegistryView, service: string): readonly Buffer[] {
+function responsesTo(query: DecodedPacket, registry: MachineView, service: string): readonly Buffer[] {
   // The client lists what it knows already (RFC 6762, 7.1).
   const known = new Set(query.answers?.map((answer) => (answer.type === "PTR" ? answer.data : "")));
-  return registry
+  const instances = registry
     .instances("default", service, { statuses: ["up"] })
-    .filter((instance) => isIP(instance.declared.host) !== 0 && !known.has(nameOf(instance)))
+    .filter(({ declared }) => isIP(declared.host) !== 0);
+  return finish(withoutVersionsAtZero(splitOf(registry, instances), instances))
+    .filter((instance) => !known.has(nameOf(instance)))
     .slice(0, instancesMax)
     .map((instance) =>
       encode({ type: "response", flags: AUTHORITATIVE_ANSWER, answers: recordsOf(instance) }),

@@ -8,6 +8,10 @@ import { name, oneOf, serviceName } from "../../serving/input/schema-parts.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
 import { type LongText } from "../../base/lib/long-text.ts";
+import { scaleFor, type Scale } from "../../base/lib/split-scale.ts";
+import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
+import { versionOf } from "../../state/registry/labels.ts";
+import { splitOf, weightedIfUp, withoutVersionsAtZero } from "../common/split-weights.ts";
 import type { Gateway } from "../gateway.ts";
 
 export const textEndpoints: readonly Endpoint[] = [
@@ -27,10 +31,14 @@ export const textEndpoints: readonly Endpoint[] = [
     responses: [{ status: 200, description: "The lines.", schema: null, mediaTypes: ["text/plain"] }],
     handle: async ({ caller, params: { service }, query }) => {
       const { namespace = caller.namespace } = query;
-      const instances = caller.view.instances(namespace, service, toFilter(query));
+      const filter = toFilter(query);
+      const instances = caller.view.instances(namespace, service, filter);
+      // Nobody balances calls over a list with other statuses. It is for scripts that need every instance.
+      const isForCalls = filter.statuses?.every((status) => status === "up") === true;
+      const split = isForCalls ? splitOf(caller.view, instances) : [];
       return longText(
         { caller },
-        linesOf(instances.slice(0, query.limit), query.column ?? null),
+        linesOf(instances, split, query.column ?? null, query.limit),
         "text/plain; charset=utf-8",
       );
     },
@@ -41,14 +49,25 @@ export const gateway: Gateway = { routes: () => textEndpoints };
 
 type Column = "tags" | "weight" | null;
 
-function* linesOf(instances: readonly Instance[], column: Column): LongText {
-  for (const instance of instances) yield `${lineOf(effective(instance), column)}\n`;
+function* linesOf(
+  selected: readonly Instance[],
+  split: TrafficSplit,
+  column: Column,
+  limit?: number,
+): LongText {
+  // brpc filters by the tags, and a partition may have no other version.
+  const kept = column === "tags" ? selected : yield* withoutVersionsAtZero(split, selected);
+  const instances = kept.slice(0, limit);
+  const isScaled = column === "weight" && split.length > 0;
+  const scale = isScaled ? yield* scaleFor(split, instances.values().map(weightedIfUp)) : null;
+  for (const instance of instances) yield `${lineOf(effective(instance), column, scale)}\n`;
 }
 
-function lineOf(declared: Declaration, column: Column): string {
+function lineOf(declared: Declaration, column: Column, scale: Scale | null): string {
   const address = hostAndPort(declared);
   if (column === null) return address;
-  if (column === "weight") return `${address} ${declared.weight}`;
+  const { weight } = declared;
+  if (column === "weight") return `${address} ${scale?.({ version: versionOf(declared), weight }) ?? weight}`;
   // A tag may have any characters. A line break would begin a line, and a terminal obeys escapes and bidi marks.
   const tags = declared.tags.map((tag) => tag.replaceAll(/[\s\p{Cc}\p{Bidi_Control}]/gu, "_")).join(",");
   return tags === "" ? address : `${address} ${tags}`;

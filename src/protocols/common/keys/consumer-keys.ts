@@ -15,6 +15,8 @@ import type { KeyQuery, KeysFound } from "../../../state/keyspace/view.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 import type { Consumed } from "../../../serving/clients/clients.ts";
 import type { Caller } from "../../../serving/contract.ts";
+import { finish } from "../../../base/lib/steps.ts";
+import { hasShare, splitOf, withoutVersionsAtZero } from "../split-weights.ts";
 import { describedByKey } from "./described-instance.ts";
 import { isDrained, listChanges, type ListChange } from "./drained-providers.ts";
 import { areApart, environmentIn, environmentName } from "./environments.ts";
@@ -65,8 +67,7 @@ export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery
     return registry.keys(range, { limit, at, except });
   const keys = new Map<string, Key>();
   for (const service of servicesOf(registry, listing)) {
-    for (const instance of registry.instances(namespace, service, listed)) {
-      if (isElsewhere(registry, listing, instance) || isOmitted(listing, instance)) continue;
+    for (const instance of shownAmong(registry, listing, candidatesOf(registry, listing, service))) {
       const key = keyOf(listing, instance);
       if (isWithin(range, key.name) && !hasLostKey(instance, key) && query.except?.(key) !== true)
         keys.set(key.name, key);
@@ -75,6 +76,21 @@ export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery
   for (const key of registry.keys(range, { except })?.keys ?? []) keys.set(key.name, key);
   const sorted = [...keys.values()].sort((left, right) => compareText(left.name, right.name));
   return { keys: sorted.slice(0, limit), count: sorted.length };
+}
+
+function candidatesOf(registry: MachineView, listing: Listing, service: string): readonly Instance[] {
+  return registry
+    .instances(namespace, service, listed)
+    .filter((instance) => !isElsewhere(registry, listing, instance) && !isOmitted(listing, instance));
+}
+
+function shownAmong(
+  registry: MachineView,
+  { consumers }: Listing,
+  candidates: readonly Instance[],
+): readonly Instance[] {
+  if (consumers.isBare !== true) return candidates;
+  return finish(withoutVersionsAtZero(splitOf(registry, candidates), candidates));
 }
 
 /** Records a client that lists the keys of one service as its consumer. */
@@ -133,17 +149,48 @@ export function changesForConsumers(
   environmentOf: (removed: InstanceKey) => string | undefined = () => undefined,
 ): readonly ListChange[] {
   const { namespace: changedIn, service } = event.type === "put" ? event.instance : event;
-  if (event.type === "service" || changedIn !== namespace) return [];
+  if (changedIn !== namespace) return [];
   const changes = event.type === "put" ? listChanges(registry, range, event.instance) : [];
   const listing = listingOf(range);
   if (listing === null || !service.startsWith(listing.service)) return changes;
   if (event.type === "delete" && areApart(listing.environment, environmentOf(event))) return changes;
-  const made = madeChanges(registry, listing, event).filter(({ before, after }) => {
+  const own = event.type === "service" ? [] : madeChanges(registry, listing, event);
+  const made = withSplit(registry, listing, event, own).filter(({ before, after }) => {
     const { name } = (after ?? before)!;
     // `keys` leaves out what a limited token does not cover, where `key` would throw.
     return isWithin(range, name) && registry.keys({ name })?.count === 0;
   });
   return [...changes, ...made.map((change) => ({ ...change, madeFor: service }))];
+}
+
+/**
+ * Adds to the `own` changes of an event those of other keys. A new split can hide or show any key, and a change of one
+ * instance those of the versions at 0%. Events do not say what was shown before, so such keys are repeated.
+ */
+function withSplit(
+  registry: MachineView,
+  listing: Listing,
+  event: ServiceEvent,
+  own: readonly ListChange[],
+): readonly ListChange[] {
+  if (listing.consumers.isBare !== true) return own;
+  const { service } = event.type === "put" ? event.instance : event;
+  const split = registry.settings(namespace, service).trafficSplit;
+  if (event.type !== "service" && split.length === 0) return own;
+  const candidates = candidatesOf(registry, listing, service);
+  const shown = new Set(shownAmong(registry, listing, candidates));
+  const changes: ListChange[] = [];
+  for (const instance of candidates) {
+    // A later event has the newer ones.
+    if (instance.revision > event.revision || (event.type !== "service" && hasShare(split, instance)))
+      continue;
+    const key = keyOf(listing, instance);
+    const after = { ...key, modRevision: event.revision };
+    if (!hasLostKey(instance, key))
+      changes.push(shown.has(instance) ? { before: null, after } : { before: key, after: null });
+  }
+  const names = new Set(changes.map(({ before, after }) => (after ?? before)!.name));
+  return [...own.filter(({ after }) => after === null || !names.has(after.name)), ...changes];
 }
 
 /**

@@ -30,6 +30,8 @@ export interface Consumers {
   ) => { readonly id: string; readonly value: string };
   /** Whether an instance that is up must be left out anyway. */
   readonly omits?: (declared: Declaration) => boolean;
+  /** The value is only an address, so consumers have nothing to filter by. They get no version at 0%. */
+  readonly isBare?: true;
 }
 
 export interface Framework {
@@ -132,6 +134,7 @@ export const frameworks: readonly Framework[] = [
     consumers: {
       // The names that its tools give to services. Any others could be ordinary keys.
       base: /^(?=[^/]+\.rpc\/)/,
+      isBare: true,
       write: (declared, id) => ({ id, value: hostAndPort(declared) }),
     },
   }),
