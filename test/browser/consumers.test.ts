@@ -35,7 +35,7 @@ test("a split names the consumers that may not follow it, before it is set and a
   await page.goto(`${first!.clientUrl}/#/services/default/pay`);
   await page.getByRole("button", { name: "Split the calls" }).click();
   const dialog = page.getByRole("dialog");
-  const ignoring = /^These consumers ignore the split: .*127\.0\.0\.1 \(text\)/;
+  const ignoring = /^These consumers get no version at 0%, .*127\.0\.0\.1 \(text\)/;
   await expectShown(dialog.getByText(ignoring));
   // In floating point, 100 * 0.07 is not 7.
   await dialog.getByLabel("Percentage for version v2").fill("7");

@@ -91,7 +91,7 @@ export function leftoversInWords(
           ]
         : [`version ${version}`, `run: ${rollcall} drain ${writeName(name)} --version ${shellWord(version)}`];
     return printableLine(
-      `Consumers that follow the weights of Nacos, Consul or DNS still send ${percent}% of their calls to ${which}. To stop that, ${how}${flagFor(namespace)}`,
+      `Consumers that follow the weights of Nacos or Consul still send ${percent}% of their calls to ${which}. To stop that, ${how}${flagFor(namespace)}`,
     );
   });
 }
@@ -102,14 +102,23 @@ type Following = NonNullable<ClusterClient["followsSplit"]>;
 export function followingOf(protocol: string, isNodeClient = false): Following {
   if (protocol === "xds") return "always";
   if (protocol === "native") return isNodeClient ? "always" : "ifNodeClient";
-  return ["nacos", "consul", "dns"].includes(protocol) ? "ifWeighted" : "never";
+  return ["nacos", "consul", "dns", "text"].includes(protocol) ? "ifWeighted" : "never";
 }
 
+/** Their lists give a reader nothing to filter by, so they leave out a version at 0%. */
+const bareProtocols = ["dns", "text", "header", "mdns"];
+
 const doubts = [
-  ["never", "These consumers ignore the split"],
-  ["ifWeighted", "These consumers follow the split only if they balance by weight"],
-  ["ifNodeClient", "These consumers follow the split only if they use the Node client"],
-] as const satisfies readonly (readonly [Following, string])[];
+  ["never", false, "These consumers ignore the split"],
+  ["never", true, "These consumers get no version at 0%, but cannot follow other percentages"],
+  ["ifWeighted", false, "These consumers follow the split only if they balance by weight"],
+  [
+    "ifWeighted",
+    true,
+    "These consumers get no version at 0%, and follow other percentages only if they balance by SRV records or by ?column=weight",
+  ],
+  ["ifNodeClient", false, "These consumers follow the split only if they use the Node client"],
+] as const satisfies readonly (readonly [Following, isBare: boolean, string])[];
 
 const consumersShown = 10;
 
@@ -126,8 +135,13 @@ export function doubtsInWords(
   shares: readonly VersionShare[],
 ): readonly string[] {
   const doubtful = consumers === null ? [] : doubtfulAmong(consumers);
-  const sentences = doubts.flatMap(([following, words]) => {
-    const names = doubtful.filter(({ followsSplit }) => followsSplit === following).map(consumerInWords);
+  const sentences = doubts.flatMap(([following, isBare, words]) => {
+    const names = doubtful
+      .filter(
+        ({ followsSplit, protocol }) =>
+          followsSplit === following && bareProtocols.includes(protocol) === isBare,
+      )
+      .map(consumerInWords);
     const more = names.length > consumersShown ? `, and ${names.length - consumersShown} more` : "";
     return names.length === 0 ? [] : `${words}: ${names.slice(0, consumersShown).join(", ")}${more}.`;
   });

@@ -1,7 +1,7 @@
 /**
  * How the calls of a service are shared among the versions of its instances. An operator sets the split. Clients that
- * choose instances for calls follow it: our own client, and gRPC and Envoy through xDS. Nacos, Consul and DNS show it as
- * weights: see `split-scale.ts`.
+ * choose instances for calls follow it: our own client, and gRPC and Envoy through xDS. Nacos, Consul, DNS and `/text/`
+ * show it as weights: see `split-scale.ts`.
  */
 
 /**

@@ -103,5 +103,5 @@ that may not. ${rollcall} history SERVICE says who has changed the split.
   ${rollcall} split payments v1=95 v2=5     and no share for any other version
   ${rollcall} split payments v3=0 --create  v3 can be deployed, and has no share yet
   ${rollcall} split payments --clear
-The Node client, the proxy, gRPC and Envoy follow the split. Clients of Nacos, Consul and DNS SRV follow it if they balance by weight.
-They still send some calls to a version without a share, until you drain that version.`;
+The Node client, the proxy, gRPC and Envoy follow the split. Clients of Nacos, Consul, DNS SRV and /text/ follow it if they balance by weight.
+Those of Nacos and Consul still send some calls to a version without a share, until you drain that version.`;

@@ -30,7 +30,8 @@ test("split and doctor name a consumer that ignores the split, and the share tha
       url,
     );
   await fetch(`${url}/text/pay`);
-  const ignoring = "These consumers ignore the split: 127.0.0.1 (text).";
+  const ignoring =
+    "These consumers get no version at 0%, and follow other percentages only if they balance by SRV records or by ?column=weight: 127.0.0.1 (text).";
 
   const split = await rollcall("split", "pay", "v2=1", "-s", url);
   expect(split.printed).toBe("VERSION\tSHARE\tUP\tTARGET\nv1\t\t3\t99%\nv2\t1%\t1\t1%\n");
@@ -47,7 +48,7 @@ test("split and doctor name a consumer that ignores the split, and the share tha
         name: "pay",
         versions: [{ evenPercent: 75 }, { callsPercent: 1, evenPercent: 25 }],
         mayNotFollow: expect.arrayContaining([
-          expect.objectContaining({ protocol: "text", followsSplit: "never" }),
+          expect.objectContaining({ protocol: "text", followsSplit: "ifWeighted" }),
         ]),
       },
     ],
@@ -130,9 +131,11 @@ function listOf(protocols: readonly string[]) {
 }
 
 test("each consumer is named with the condition on which it follows a split", () => {
-  expect(doubtsInWords(listOf(["xds", "native", "nacos", "dns", "eureka"]), shares)).toEqual([
+  expect(doubtsInWords(listOf(["xds", "native", "nacos", "dns", "eureka", "header"]), shares)).toEqual([
     "These consumers ignore the split: 10.0.0.1 (eureka).",
-    "These consumers follow the split only if they balance by weight: 10.0.0.1 (nacos), 10.0.0.1 (dns).",
+    "These consumers get no version at 0%, but cannot follow other percentages: 10.0.0.1 (header).",
+    "These consumers follow the split only if they balance by weight: 10.0.0.1 (nacos).",
+    "These consumers get no version at 0%, and follow other percentages only if they balance by SRV records or by ?column=weight: 10.0.0.1 (dns).",
     "These consumers follow the split only if they use the Node client: 10.0.0.1 (native).",
     evenly,
   ]);
