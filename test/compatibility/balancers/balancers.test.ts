@@ -2,6 +2,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { freePortRun } from "../../support/machine/free-ports.ts";
 import { ShellProcess } from "../../support/machine/shell-process.ts";
@@ -10,6 +11,7 @@ import { waitFor } from "../../support/time/wait-for.ts";
 import { startServers, type Servers } from "../clients.ts";
 
 const page = readFileSync(new URL("../../../src/manual/haproxy-nginx-envoy.md", import.meta.url), "utf8");
+const providerFile = fileURLToPath(new URL("./provider.ts", import.meta.url));
 
 /** `flags` keep the program in the foreground, and away from the files of the machine. */
 const balancers = [
@@ -109,7 +111,7 @@ test.for(balancers)(
     };
     const provide = async (name: string, version: string): Promise<ShellProcess> => {
       const port = await freePortRun([0]);
-      const provider = new ShellProcess(`node ${import.meta.dirname}/provider.ts ${name} ${port}`);
+      const provider = new ShellProcess(`node ${providerFile} ${name} ${port}`);
       await provider.printed("listening");
       await operate(`register shop ${name} --host 127.0.0.1 --port ${port} --version ${version} --ttl 10m`);
       return provider;
@@ -133,7 +135,7 @@ test.for(balancers)(
       await provide("e", "v1");
       await reaches("e");
     };
-    expect(await during(url, deploy)).toEqual([..."abcde"]);
+    expect(await during(url, deploy)).toEqual(["a", "b", "c", "d", "e"]);
     expect(await count(url, 2_000)).not.toHaveProperty("canary");
 
     const said = await operate("split shop v2=20");
