@@ -5,6 +5,7 @@ import { folderError, openPort, StartError } from "../base/config/start-error.ts
 import { readPem } from "../base/config/text-file.ts";
 import { hostAndPort, hostOfUrl } from "../base/lib/host-and-port.ts";
 import { within } from "../cluster/runtime/node-runtime.ts";
+import { shuffled } from "../base/lib/shuffled.ts";
 import { DnsServer, type Origin } from "../base/net/dns-server.ts";
 import { isLoopback } from "../base/net/ip-address.ts";
 import type { Logger } from "../base/observability/logger.ts";
@@ -53,7 +54,8 @@ async function start(flags: AgentFlags, log: Logger) {
   const { settings } = configuration;
   const { nodeName, dataDir, ...setup } = setupOf(flags, settings);
   for (const warning of setup.warnings) log.warn({}, warning);
-  const members = new Failover(shuffled(flags.server), log);
+  // All machines have the same list, and must not all prefer the same member.
+  const members = new Failover([...shuffled(flags.server, Math.random)], log);
   const callers = new Callers(flags.clientNetworks ?? []);
   const onReload = (next: Configuration): void => {
     const { caFile } = setupOf(flags, next.settings);
@@ -138,12 +140,6 @@ export function readCa(file: string): string {
   // With an empty text, Node would trust the public authorities.
   if (!pem.includes("-----END CERTIFICATE")) throw new StartError(`The CA file ${file} has no certificate.`);
   return pem;
-}
-
-/** All machines have the same list, and must not all prefer the same member. */
-function shuffled(urls: readonly string[]): string[] {
-  const left = [...urls];
-  return urls.flatMap(() => left.splice(Math.floor(Math.random() * left.length), 1));
 }
 
 /** Programs that name the data center, in `?dc=` or in DNS, would find nothing. */

@@ -1,6 +1,6 @@
 // DNS through the agent, to a member in this process.
 
-import { decode, encode, type Packet } from "dns-packet";
+import { decode, DNSSEC_OK, encode, type Packet } from "dns-packet";
 import * as fc from "fast-check";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { DnsForwarder } from "../../src/agent/forward/dns.ts";
@@ -65,9 +65,18 @@ test("a long answer is truncated for UDP and whole for TCP, also in an outage", 
   const { ask, cut } = await start(40);
   for (const step of [() => {}, cut]) {
     step();
-    expect((await ask("web.service.consul")).flag_tc).toBe(true);
+    expect(await ask("web.service.consul")).toMatchObject({ flag_tc: true, flag_aa: true });
     expect((await ask("web.service.consul", {}, "tcp")).answers).toHaveLength(40);
   }
+});
+
+test("in an outage, a resolver that takes only 100 records gets them from the answer of another client", async () => {
+  const { ask, cut } = await start(101);
+  expect((await ask("web.service.consul", edns)).answers).toHaveLength(101);
+  cut();
+  const asBind = { additionals: [{ type: "OPT", name: ".", flags: DNSSEC_OK }] } as Packet;
+  const response = await ask("web.service.consul", asBind, "tcp");
+  expect([response.answers?.length, response.additionals]).toMatchObject([100, [{ flag_do: true }]]);
 });
 
 test("the oldest answers give way to new ones", async () => {
@@ -78,7 +87,7 @@ test("the oldest answers give way to new ones", async () => {
   for (let i = 0; i < 100; i += 1) await ask(i);
   status = 500;
   expect(decode((await ask(0))!)).toMatchObject({ rcode: "SERVFAIL" });
-  expect(await ask(99)).toHaveLength(60_000);
+  expect(decode((await ask(99))!)).toMatchObject({ rcode: "NOERROR" });
 });
 
 test("a damaged query gets a response with its id, or none", async () => {

@@ -1,5 +1,5 @@
 /**
- * Bugs that the properties of decisions, locks and the proxy, and the data of old releases, must find.
+ * Bugs that the properties of decisions, locks, DNS and the proxy, and the data of old releases, must find.
  * `test/vitest.config.ts` plants the one that PLANTED_MUTANT names.
  */
 
@@ -19,6 +19,13 @@ export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>
     find: `attempts ?? 4,`,
     replace: `attempts ?? 1, triesAll: false,`,
     unitTest: { file: "proxy/faults", error: /has failed, but was never sent/ },
+  },
+  {
+    name: "DNS cuts the list before it filters by the address family",
+    file: "protocols/dns/records.ts",
+    find: `of shuffled(targets, random))`,
+    replace: `of shuffled(targets, random).take(32))`,
+    unitTest: { file: "dns/any-query", error: /it is empty, but an instance matches|it lacks instances/ },
   },
   {
     name: "a decision waits only for the id of its instance",

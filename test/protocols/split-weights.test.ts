@@ -348,24 +348,29 @@ describe.each(samples.map((sample, i) => ({ ...sample, tier: i < 4 ? "" : " (lon
 
     test(`lists have legal weights, the same callable instances and the same metadata, with and without a split${tier}`, async () => {
       const { nacos, consul, resolver, split } = await serveFleet();
-      const look = async (): Promise<object> => {
+      const look = async (inDns: readonly number[]): Promise<object> => {
         const [hosts, entries] = [await nacos(), await consul()];
         for (const weight of passingOf(entries))
           expect(weight).toSatisfy((one) => Number.isInteger(one) && one >= 1 && one <= 65_535);
         expect(Math.max(...weightsOf(hosts))).toBeLessThanOrEqual(10_000);
         const records = callable.length === 0 ? [] : await resolver.resolveSrv("web.service.consul");
-        for (const listed of [hosts.filter(({ healthy }) => healthy), records])
-          expect(
-            listed
-              .flatMap(({ port, weight }) => (weight > 0 ? port : []))
-              .toSorted((left, right) => left - right),
-          ).toEqual(callable);
+        const portsOf = (listed: readonly { port: number; weight: number }[]): number[] =>
+          listed
+            .flatMap(({ port, weight }) => (weight > 0 ? port : []))
+            .toSorted((left, right) => left - right);
+        expect(portsOf(hosts.filter(({ healthy }) => healthy))).toEqual(callable);
+        expect(portsOf(records)).toEqual(inDns);
         expect((await consul("passing")).map(({ Service }) => Service.Port)).toEqual(callable);
         return [hosts.map(({ metadata }) => metadata), entries.map(({ Service }) => Service.Meta)];
       };
-      const before = await look();
+      const before = await look(callable);
       await split(shares);
-      expect(await look()).toEqual(before);
+      const withShare = callable.filter(
+        (port) =>
+          (new Map(Object.entries(shares)).get(fleet[port - 1]!.version ?? "") ??
+            100 - sum(Object.values(shares))) !== 0,
+      );
+      expect(await look(withShare.length > 0 ? withShare : callable)).toEqual(before);
     });
 
     test(`a listed weight that is written back changes nothing, and the weight 0 is stored${tier}`, async () => {

@@ -1,15 +1,16 @@
 /** Listens for DNS queries over UDP and TCP, at the same port. */
 
-import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
-import { createServer, isIPv6, type AddressInfo, type Server, type Socket } from "node:net";
+import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { clientAddress, TrustedProxies } from "./client-address.ts";
 import { Connections } from "./connections.ts";
+import { queryBytesMax, type Transport } from "./dns-message.ts";
 import { remoteIp } from "./ip-address.ts";
+import { UdpPort } from "./udp-port.ts";
 
 export interface Origin {
-  readonly transport: "udp" | "tcp";
+  readonly transport: Transport;
   readonly address: string;
 }
 
@@ -26,12 +27,10 @@ export interface DnsServerOptions {
 const connectionsMax = 200;
 /** A TCP connection that is idle for this long is closed, milliseconds. */
 const idleMs = 10_000;
-/** No valid query is longer. */
-const queryBytesMax = 4_096;
 
 export class DnsServer {
   readonly port: number;
-  readonly #udp: UdpSocket;
+  readonly #udp: UdpPort;
   readonly #tcp: Server;
   readonly #options: DnsServerOptions;
   readonly #connections = new Set<Socket>();
@@ -43,28 +42,24 @@ export class DnsServer {
     tcp.listen(options.listen);
     await once(tcp, "listening");
     const { address, port } = tcp.address() as AddressInfo;
-    const udp = createSocket(isIPv6(address) ? "udp6" : "udp4");
-    try {
-      udp.bind(port, address);
-      await once(udp, "listening");
-    } catch (error) {
+    const udp = await UdpPort.open({
+      address,
+      port,
+      respond: (message, from) =>
+        options.respond(message, { transport: "udp", address: remoteIp({ remoteAddress: from.address }) }),
+      onError: (err) => options.logger.warn({ err }, "DNS over UDP failed"),
+    }).catch((error: unknown) => {
       tcp.close();
       throw error;
-    }
+    });
     return new DnsServer(udp, tcp, port, options);
   }
 
-  private constructor(udp: UdpSocket, tcp: Server, port: number, options: DnsServerOptions) {
+  private constructor(udp: UdpPort, tcp: Server, port: number, options: DnsServerOptions) {
     this.port = port;
     this.#udp = udp;
     this.#tcp = tcp;
     this.#options = options;
-    // Node reads at most 32 datagrams in a row, so a flood of queries leaves time for everything else.
-    udp.on("message", (message, client) => {
-      // It fails if the port has closed meanwhile.
-      this.#serveDatagram(message, client).catch(() => {});
-    });
-    udp.on("error", (err) => options.logger.warn({ err }, "DNS over UDP failed"));
     const connections = new Connections(connectionsMax, () => {});
     const proxies = new TrustedProxies(options.trustedProxies);
     tcp.on("connection", (socket) => {
@@ -79,27 +74,7 @@ export class DnsServer {
 
   async close(): Promise<void> {
     for (const socket of this.#connections) socket.destroy();
-    await Promise.all([
-      new Promise<void>((resolve) => this.#udp.close(resolve)),
-      new Promise((resolve) => this.#tcp.close(resolve)),
-    ]);
-  }
-
-  async #serveDatagram(
-    message: Buffer,
-    client: { readonly address: string; readonly port: number },
-  ): Promise<void> {
-    // Nothing can be sent to port 0, which only forged queries have.
-    const response =
-      client.port === 0
-        ? null
-        : await this.#options.respond(message, {
-            transport: "udp",
-            address: remoteIp({ remoteAddress: client.address }),
-          });
-    if (response === null) return;
-    // A client that gets no response asks again.
-    this.#udp.send(response, client.port, client.address, () => {});
+    await Promise.all([this.#udp.close(), new Promise((resolve) => this.#tcp.close(resolve))]);
   }
 
   async #serveConnection(socket: Socket, proxies: TrustedProxies): Promise<void> {
@@ -129,9 +104,4 @@ export class DnsServer {
       }
     }
   }
-}
-
-/** Other messages get no response: a response to a response could go back and forth forever. */
-export function isQuery(message: Buffer): boolean {
-  return message.length >= 12 && message.readUInt16BE(2) < 0x8000;
 }

@@ -1,7 +1,4 @@
-/**
- * The addresses of the host names that instances and nodes have registered. A response needs them beside its CNAME,
- * because forwarders such as dnsmasq, and the C library, do not follow one.
- */
+/** The addresses of the host names that instances and nodes have registered. */
 
 import { LRUCache } from "lru-cache";
 import { hostLookups } from "../../base/net/host-lookups.ts";

@@ -6,7 +6,7 @@ import { bytesOfIp, ipOfBytes } from "../../base/net/ip-address.ts";
 
 /** A possible meaning of a name. If there are several, the first one with instances counts. */
 export type Meaning =
-  | { readonly kind: "service"; readonly namespace: string; readonly candidates: readonly Candidate[] }
+  | { readonly kind: "service"; readonly namespace: string; readonly candidates: Candidates }
   | { readonly kind: "node"; readonly name: string }
   /** An IP address in hexadecimal, as SRV records name their targets. */
   | { readonly kind: "address"; readonly ip: string }
@@ -21,10 +21,13 @@ export interface Candidate {
   readonly tag: string | null;
 }
 
+/** The first has the whole name as the service. */
+type Candidates = readonly [Candidate, ...Candidate[]];
+
 /** What may follow: `.shop.ns` for the namespace shop, and the data center. */
 const place = /^(.*?)(?:\.([^.]+)\.ns)?$/i;
 const rfc2782Pattern = /^\._(.+)\._([^.]+)(?:\.service)?$/i;
-const servicePattern = /^\.([^_].*)\.service$/i;
+const servicePattern = /^\.(.+)\.service$/i;
 const nodePattern = /^\.(.+)\.node$/i;
 const addressPattern = /^\.([0-9a-f]{8}|[0-9a-f]{32})\.addr$/i;
 const stemPattern = /^(?:\._[^.]+)?(?:\.service|\.node|\.addr|\.ns|\.dc)?$/i;
@@ -60,12 +63,10 @@ function withoutEnd(labels: string, datacenter: string): string {
 }
 
 /** `v1.2.api` may be a service, or `api` with the tag `v1.2`: names and tags may both have dots. */
-function candidatesFor(path: string): readonly Candidate[] {
-  const labels = path.split(".");
-  return labels.map((_, i) => ({
-    service: labels.slice(i).join("."),
-    tag: i === 0 ? null : labels.slice(0, i).join("."),
-  }));
+function candidatesFor(path: string): Candidates {
+  const dots = path.matchAll(/\./g);
+  const tagged = dots.map(({ index }) => ({ service: path.slice(index + 1), tag: path.slice(0, index) }));
+  return [{ service: path, tag: null }, ...tagged];
 }
 
 /** The label that stands for an IP address: `0a000005` for 10.0.0.5. Null for a host name. */

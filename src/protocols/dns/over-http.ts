@@ -4,7 +4,7 @@
  */
 
 import { readBase64 } from "../../base/lib/base64.ts";
-import { isQuery } from "../../base/net/dns-server.ts";
+import { isQuery, readQuery } from "../../base/net/dns-message.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Route } from "../../serving/listeners/http/endpoint.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
@@ -19,7 +19,7 @@ export function dnsRoute(domains: readonly string[], datacenter: string): Route 
     if (message === null || !isQuery(message))
       throw invalidArgument([{ pointer: "dns", detail: "must be a DNS query in base64url" }]);
     const transport = hasFlag(call, "udp") ? "udp" : "tcp";
-    const body = await responseFor(call.caller, message, { transport }, { domains, datacenter });
+    const body = await responseFor(call.caller, readQuery(message, transport), { domains, datacenter });
     const headers = queryHeaders(call, call.caller.view.revision);
     return { kind: "whole", status: 200, headers, content: { mediaType: "application/dns-message", body } };
   };

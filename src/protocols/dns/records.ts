@@ -1,25 +1,23 @@
-/** The records that answer a question about a service, an address or the domain. */
+/**
+ * The records that answer a question. If they do not all fit, each has the same chance, whatever its weight. The weights
+ * decide only the order of those that are chosen.
+ */
 
-import type { Answer, Question, SoaAnswer } from "dns-packet";
-import { isIP, isIPv4 } from "node:net";
-import type { Caller } from "../../serving/contract.ts";
-import type { MemberFacts } from "../../serving/member.ts";
-import { ordered } from "../../serving/reads/ordering.ts";
+import type { Answer, SoaAnswer } from "dns-packet";
+import { isIP } from "node:net";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { shuffled } from "../../base/lib/shuffled.ts";
+import { scaleFor } from "../../base/lib/split-scale.ts";
+import { answersMax, fitting, type Query, type Records } from "../../base/net/dns-message.ts";
 import { canonicalIp } from "../../base/net/ip-address.ts";
-import { effective, statusOf, type Declaration, type Instance } from "../../state/registry/model.ts";
-import { portOf, serversOf } from "../consul/members/servers.ts";
-import { regionsOf } from "../common/regions.ts";
-import { instancesNamed } from "../common/services.ts";
-import { filterInSteps, finish, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/overload/long-work.ts";
-import { AliasAddresses } from "./alias-addresses.ts";
-import { isNodeUp, mayLookUp } from "./beyond-rights.ts";
-import { domainOf, labelOfIp, meaningOf, type Meaning } from "./names.ts";
-import { hostOfRegisteredNode } from "./nodes.ts";
-import { scaleFor, type Scale } from "../../base/lib/split-scale.ts";
-import { splitOf, weightedIfUp } from "../common/split-weights.ts";
+import { rankByWeight } from "../../serving/reads/ordering.ts";
 import { versionOf } from "../../state/registry/labels.ts";
-import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
+import { effective } from "../../state/registry/model.ts";
+import { weightedIfUp, withoutVersionsAtZero } from "../common/split-weights.ts";
+import { AliasAddresses } from "./alias-addresses.ts";
+import { domainOf, labelOfIp } from "./names.ts";
+import { consulServers, lookUp, type Found, type Target, type Zone } from "./targets.ts";
 
 /**
  * How long resolvers may keep an answer, seconds, even a negative one. Short, because nothing notifies them that an
@@ -27,94 +25,19 @@ import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
  */
 const ttl = 1;
 
-export interface Records {
-  /** Whether there is such a name. It may have no records of the type that was asked for. */
-  readonly isKnown: boolean;
-  readonly answers: readonly Answer[];
-  /** The addresses of the targets in `answers`. */
-  readonly additionals: readonly Answer[];
-}
-
-interface RecordQuery {
-  readonly question: Question;
-  readonly domain: string;
-  readonly datacenter: string;
-  readonly caller: Caller;
-  /** In one answer. A larger service has others in each, so that every question costs the same. */
-  readonly instancesMax: number;
-}
-
-const hostTypes: ReadonlySet<string> = new Set(["A", "AAAA", "CNAME"]);
-
-/** Follows a CNAME to its addresses. `hopsLeft` ends a loop of names in our own domain. */
-export async function recordsFor(query: RecordQuery, hopsLeft = 3): Promise<Records> {
-  const { question, domain, caller } = query;
-  const records = await ownRecords(query);
-  const [alias] = records.answers;
-  if (alias?.type !== "CNAME" || question.type === "CNAME" || hopsLeft === 0) return records;
-  const name = alias.data.replace(/\.$/, "");
-  if (domainOf(name, [domain]) !== null) {
-    const { answers } = await recordsFor({ ...query, question: { ...question, name } }, hopsLeft - 1);
-    return known([alias, ...answers]);
-  }
-  const addresses = await caller.core.shared(AliasAddresses).of(alias.data);
-  const found = addresses.flatMap((address) => addressRecords(name, address));
-  return known([alias, ...found.filter(({ type }) => type === question.type)]);
-}
-
-async function ownRecords(query: RecordQuery): Promise<Records> {
-  const { question, domain, datacenter, caller, instancesMax } = query;
-  const {
-    member,
-    core: { random },
-  } = caller;
-  const { name, type } = question;
-  const local = meaningOf(name, domain, datacenter);
-  const meaning = local.kind === "unknown" ? inOtherRegion(query) : local;
-  switch (meaning.kind) {
-    case "unknown":
-      return unknownName;
-    case "stem":
-      return known([]);
-    case "domain":
-      if (type === "NS") return nameServers(domain, await consulServers(member));
-      return known(type === "SOA" ? [startOfAuthority(domain)] : []);
-    case "address":
-      return known(addressRecords(name, meaning.ip).filter((record) => record.type === type));
-    case "node": {
-      const host = await hostOfNode(caller, meaning.name);
-      if (host === null) return unknownName;
-      return known(hostTypes.has(type) ? hostRecords(question, [{ host, port: 0, weight: 1 }]) : []);
-    }
-    case "service": {
-      const { found, split } = await inTurns(findInstances(caller, meaning), caller);
-      if (found.length === 0 && !isOfServers(meaning)) return unknownName;
-      const some = part(found, instancesMax, random);
-      const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
-      const chosen = finish(ordered(some, order)).map(effective);
-      const declared = found.length === 0 ? await consulServers(member) : chosen;
-      if (hostTypes.has(type)) return known(hostRecords(question, declared));
-      // One type is enough for ANY (RFC 8482, 4.1).
-      if (!["SRV", "ANY"].includes(type)) return known([]);
-      if (split.length === 0) return serviceRecords(name, domain, declared);
-      const scale = await inTurns(scaleFor(split, found.values().map(weightedIfUp)), caller);
-      return serviceRecords(name, domain, scaledTargets(chosen, scale));
-    }
-  }
-}
-
-/** Another region is another data center: `web.service.west.consul`. Only its services are known here. */
-function inOtherRegion({ question: { name }, domain, caller }: RecordQuery): Meaning {
-  const labels = name
-    .slice(0, -domain.length - 1)
-    .toLowerCase()
-    .split(".");
-  const region = labels.at(labels.at(-1) === "dc" ? -2 : -1) ?? "";
-  const meaning = meaningOf(name, domain, region);
-  const namespace = meaning.kind === "service" ? meaning.namespace.toLowerCase() : "default";
-  const found = regionsOf(caller.core, namespace).find((one) => one.name === region);
-  if (found === undefined || meaning.kind === "node") return { kind: "unknown" };
-  return meaning.kind === "service" ? { ...meaning, namespace: found.namespace } : meaning;
+/** Null if there is no such name. A name that exists may have no records of the type that was asked for. */
+export async function recordsFor(query: Query, domain: string, zone: Zone): Promise<Records | null> {
+  const { name, type } = query.question;
+  const found = await lookUp(name, domain, zone);
+  if (found.kind === "unknown") return null;
+  if (["A", "AAAA", "CNAME"].includes(type))
+    return addressRecords(query, await callableIn(found, zone), zone);
+  // One type is enough for ANY (RFC 8482, 4.1).
+  if (["SRV", "ANY"].includes(type))
+    return serviceRecords(query, domain, await endpointsIn(found, zone), zone);
+  if (found.kind !== "domain") return {};
+  if (type === "NS") return nameServers(query, domain, zone);
+  return type === "SOA" ? { answers: [startOfAuthority(domain)] } : {};
 }
 
 /** For answers without records: how long resolvers may remember that (RFC 2308). */
@@ -131,123 +54,146 @@ export function startOfAuthority(domain: string): SoaAnswer {
   return { type: "SOA", name: domain, ttl, data };
 }
 
-const unknownName: Records = { isKnown: false, answers: [], additionals: [] };
-
-function known(answers: readonly Answer[]): Records {
-  return { isKnown: true, answers, additionals: [] };
+/**
+ * For A and AAAA records. The split counts before the address family: a client asks for both, and would send all its
+ * calls to a version at 0% if only that had IPv6.
+ */
+async function callableIn(found: Found, { caller }: Zone): Promise<readonly Omit<Target, "port">[]> {
+  if (found.kind === "machine") return [{ host: found.host, weight: 1 }];
+  if (found.kind === "members") return found.members;
+  if (found.kind !== "instances") return [];
+  return (await inTurns(withoutVersionsAtZero(found.split, found.instances), caller)).map(effective);
 }
 
-/** The facts about an instance that go into records. */
-type Target = Pick<Declaration, "host" | "port" | "weight">;
-
-/** HAProxy divides the weight of a record by 256 and rounds up, so the weights are multiples of 256 if they fit. */
-function scaledTargets(instances: readonly Declaration[], scale: Scale): readonly Target[] {
-  const weights = instances.map((one) => scale({ version: versionOf(one), weight: one.weight }));
-  const factor = Math.min(256, Math.floor(65_535 / Math.max(...weights)));
-  return instances.map(({ host, port }, i) => ({ host, port, weight: weights[i]! * factor }));
-}
-
-/** Consul lists its servers as a service. Here these are the members that are up. If none is known to be, it is this one. */
-async function consulServers(member: MemberFacts): Promise<readonly Target[]> {
-  const all = await serversOf(member);
-  const up = all.filter(({ health }) => health === "up");
-  return (up.length > 0 ? up : all.filter(({ id }) => id === member.id)).map((server) => ({
-    host: server.node,
-    port: portOf(server),
-    weight: 1,
+/** For SRV records, in a random order. */
+async function endpointsIn(found: Found, { caller }: Zone): Promise<Iterable<Target>> {
+  if (found.kind === "members") return found.members;
+  if (found.kind !== "instances") return [];
+  const called = await inTurns(withoutVersionsAtZero(found.split, found.instances), caller);
+  const some = shuffled(called, caller.core.random).map(effective);
+  if (found.split.length === 0) return some;
+  const scale = await inTurns(scaleFor(found.split, called.values().map(weightedIfUp)), caller);
+  const scaled = [...some.take(answersMax)].map((one) => ({
+    host: one.host,
+    port: one.port,
+    weight: scale({ version: versionOf(one), weight: one.weight }),
   }));
+  // HAProxy divides the weight of a record by 256 and rounds up, so the weights are multiples of 256 if they fit.
+  const factor = Math.min(256, Math.floor(65_535 / Math.max(...scaled.map(({ weight }) => weight))));
+  return scaled.map((one) => ({ ...one, weight: one.weight * factor }));
 }
 
-function isOfServers({ namespace, candidates }: Extract<Meaning, { kind: "service" }>): boolean {
-  const isMeant = candidates.some(({ service, tag }) => service.toLowerCase() === "consul" && tag === null);
-  return namespace === "default" && isMeant;
-}
-
-/** Machines are named after their address, except for those that somebody else has registered. */
-async function hostOfNode({ core }: Caller, name: string): Promise<string | null> {
-  const host = (await hostOfRegisteredNode(core, name)) ?? canonicalIp(name);
-  return host !== null && fitsInDns(host) ? host : null;
-}
-
-/** DNS does not distinguish cases, and resolvers may change them at random. */
-function* findInstances(
-  caller: Caller,
-  meaning: Extract<Meaning, { kind: "service" }>,
-): Steps<{ readonly found: readonly Instance[]; readonly split: TrafficSplit }> {
-  const registry = caller.view;
-  const { namespace: written, candidates } = meaning;
-  const namespace = registry.serviceCount(written) > 0 ? written : written.toLowerCase();
-  // `v1.web` may be a service, or a tag of `web`. The query is refused only if the caller may read neither.
-  const readable = candidates.filter(({ service }) => mayLookUp(caller, namespace, service));
-  for (const { service, tag } of readable.length > 0 ? readable : candidates) {
-    const wanted = tag?.toLowerCase();
-    const hasTag = (instance: Instance): boolean =>
-      effective(instance).tags.some((one) => one.toLowerCase() === wanted);
-    const named = instancesNamed(registry, namespace, service);
-    const split = splitOf(registry, named);
-    const found = yield* filterInSteps(
-      named,
-      (instance) =>
-        statusOf(instance) === "up" &&
-        (wanted === undefined || hasTag(instance)) &&
-        fitsInDns(instance.declared.host) &&
-        isNodeUp(caller, instance),
-    );
-    if (found.length > 0) return { found, split };
+/** Host names give their addresses under the name that was asked for: a CNAME would hide its SRV records in a cache. */
+async function addressRecords(
+  query: Query,
+  targets: readonly Omit<Target, "port">[],
+  zone: Zone,
+): Promise<Records> {
+  const { name, type } = query.question;
+  const { random } = zone.caller.core;
+  const hostNames = new Set(targets.map(({ host }) => host).filter((host) => isIP(host) === 0));
+  const looked = await addressesByName(shuffled(hostNames, random).take(answersMax), zone);
+  const offers = new Map<string, { readonly answer: Answer; weight: number }>();
+  function* distinct() {
+    for (const { host, weight } of shuffled(targets, random))
+      for (const address of hostNames.has(host) ? (looked.get(host) ?? []) : [host]) {
+        if (typeOf(address) !== type) continue;
+        const ip = canonicalIp(address)!;
+        const known = offers.get(ip);
+        if (known === undefined) yield offers.getOrInsert(ip, { answer: addressRecord(name, ip), weight });
+        else known.weight += weight;
+      }
   }
-  return { found: [], split: [] };
+  const { taken, isTruncated } = fitting(query, distinct());
+  const [alias] = looked.keys();
+  const hasAddress = targets.some(({ host }) => !hostNames.has(host) || looked.get(host)?.length);
+  if (hasAddress || alias === undefined) return { answers: byWeight(taken, random), isTruncated };
+  // The client's resolver may know the name. With this TTL, no cache keeps the record.
+  const cname = fitting(query, [{ answer: { type: "CNAME", name, ttl: 0, data: alias } as const }]);
+  return { answers: cname.taken.map(({ answer }) => answer), isTruncated: cname.isTruncated };
 }
 
-/** One name that is too long would make the whole response unreadable (RFC 1035, 2.3.4). */
-function fitsInDns(host: string): boolean {
-  return host.length <= 63 || (host.length <= 253 && !/[^.]{64}/.test(host));
-}
-
-/** `max` of them, from a random place on. */
-function part(instances: readonly Instance[], max: number, random: () => number): readonly Instance[] {
-  if (instances.length <= max) return instances;
-  const start = Math.floor(random() * instances.length);
-  return [...instances.slice(start), ...instances.slice(0, start)].slice(0, max);
-}
-
-/** Addresses. If all instances have names instead, a CNAME for one of these. */
-function hostRecords({ name, type }: Question, declared: readonly Target[]): readonly Answer[] {
-  const hosts = [...new Set(declared.map(({ host }) => host))];
-  const records = hosts
-    .flatMap((host) => addressRecords(name, host))
-    .filter((record) => record.type === type);
-  const [alias] = hosts;
-  if (records.length > 0 || alias === undefined || hosts.some((host) => isIP(host) !== 0)) return records;
-  return [{ type: "CNAME", name, ttl, data: alias }];
-}
-
-function serviceRecords(name: string, domain: string, declared: readonly Target[]): Records {
-  const answers = declared.map(({ host, port, weight }): Answer => {
-    const target = targetOf(host, domain);
-    return { type: "SRV", name, ttl, data: { priority: 1, weight, port, target } };
+async function serviceRecords(
+  query: Query,
+  domain: string,
+  targets: Iterable<Target>,
+  zone: Zone,
+): Promise<Records> {
+  const { name } = query.question;
+  const offers = Iterator.from(targets).map(({ host, port, weight }) => {
+    const data = { priority: 1, weight, port, target: nameOf(host, domain) };
+    return { host, weight, answer: { type: "SRV", name, ttl, data } as const };
   });
-  return { isKnown: true, answers, additionals: addressesOf(declared, domain) };
+  const { taken, isTruncated } = fitting(query, offers);
+  const additionals = await addressesBeside(taken, domain, zone);
+  return { answers: byWeight(taken, zone.caller.core.random), isTruncated, additionals };
 }
 
-function nameServers(domain: string, servers: readonly Target[]): Records {
-  const targets = [...new Set(servers.map(({ host }) => targetOf(host, domain)))];
-  const answers = targets.map((data): Answer => ({ type: "NS", name: domain, ttl, data }));
-  return { isKnown: true, answers, additionals: addressesOf(servers, domain) };
+async function nameServers(query: Query, domain: string, zone: Zone): Promise<Records> {
+  const hosts = new Set((await consulServers(zone.caller.member)).map(({ host }) => host));
+  const offers = hosts.values().map((host) => ({
+    host,
+    answer: { type: "NS", name: domain, ttl, data: nameOf(host, domain) } as const,
+  }));
+  const { taken, isTruncated } = fitting(query, offers);
+  const additionals = await addressesBeside(taken, domain, zone);
+  return { answers: taken.map(({ answer }) => answer), isTruncated, additionals };
 }
 
-function addressesOf(targets: readonly Target[], domain: string): readonly Answer[] {
+function byWeight(offers: readonly { answer: Answer; weight: number }[], random: () => number): Answer[] {
+  return offers
+    .map(({ answer, weight }) => ({ answer, rank: rankByWeight(weight, random) }))
+    .sort((left, right) => (left.rank < right.rank ? -1 : Number(left.rank > right.rank)))
+    .map(({ answer }) => answer);
+}
+
+/** HAProxy asks only us for the address of a target, and we refuse names in other domains. */
+async function addressesBeside(
+  targets: readonly Pick<Target, "host">[],
+  domain: string,
+  zone: Zone,
+): Promise<readonly (readonly Answer[])[]> {
   const hosts = [...new Set(targets.map(({ host }) => host))];
-  return hosts.flatMap((host) => addressRecords(targetOf(host, domain), host));
+  const hostNames = hosts.filter((host) => isIP(host) === 0);
+  const looked = await addressesByName(hostNames, zone);
+  // The names come first, because the others can be asked for if they do not fit.
+  return [...hostNames, ...hosts.filter((host) => !looked.has(host))].map((host) =>
+    (looked.get(host) ?? [host]).map((address) => addressRecord(nameOf(host, domain), canonicalIp(address)!)),
+  );
+}
+
+async function addressesByName(hosts: Iterable<string>, zone: Zone): Promise<Map<string, readonly string[]>> {
+  return new Map(
+    await Promise.all([...hosts].map(async (host) => [host, await addressesOf(host, zone)] as const)),
+  );
+}
+
+/** A name in our own domains needs no resolver. `hopsLeft` ends a loop of them, and each hop follows one name. */
+async function addressesOf(host: string, zone: Zone, hopsLeft = 3): Promise<readonly string[]> {
+  const name = host.replace(/\.$/, "");
+  const domain = domainOf(name, zone.domains);
+  if (domain === null) return zone.caller.core.shared(AliasAddresses).of(host);
+  if (hopsLeft === 0) return [];
+  const found = await lookUp(name, domain, zone).catch((error: unknown): Found => {
+    if (error instanceof RollcallError && error.code === "forbidden") return { kind: "unknown" };
+    throw error;
+  });
+  const hosts = new Set((await callableIn(found, zone)).map((target) => target.host));
+  const addresses = [...hosts].filter((one) => isIP(one) !== 0);
+  const [next] = shuffled(hosts, zone.caller.core.random);
+  return addresses.length > 0 || next === undefined ? addresses : addressesOf(next, zone, hopsLeft - 1);
 }
 
 /** The target of a SRV or NS record must be a name, so an address gets one. */
-function targetOf(host: string, domain: string): string {
+function nameOf(host: string, domain: string): string {
   const label = labelOfIp(host);
   return label === null ? host : `${label}.addr.${domain}`;
 }
 
-/** One record, or none if the host is a name. */
-function addressRecords(name: string, host: string): readonly Answer[] {
-  const ip = canonicalIp(host);
-  return ip === null ? [] : [{ type: isIPv4(ip) ? "A" : "AAAA", name, ttl, data: ip }];
+function typeOf(address: string): "A" | "AAAA" {
+  return address.includes(":") ? "AAAA" : "A";
+}
+
+function addressRecord(name: string, ip: string): Answer {
+  return { type: typeOf(ip), name, ttl, data: ip };
 }

@@ -20,7 +20,7 @@ import { effective, type Instance } from "../../state/registry/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { finish } from "../../base/lib/steps.ts";
 import { splitOf, withoutVersionsAtZero } from "../common/split-weights.ts";
-import { decodePacket } from "../dns/messages.ts";
+import { decodePacket } from "../../base/net/dns-message.ts";
 import { labelOfIp } from "../dns/names.ts";
 
 /** The address for queries and responses (RFC 6762, 3). */

@@ -46,7 +46,7 @@ export function* ordered(instances: readonly Instance[], input: OrderInput): Ste
     case "random":
       return yield* sortedBy(instances, () => input.random());
     case "weighted":
-      return yield* weighted(instances, input.random);
+      return yield* sortedBy(instances, (instance) => rankByWeight(effective(instance).weight, input.random));
     case "roundRobin":
       return rotated(instances, input.turn());
     case "near":
@@ -59,12 +59,9 @@ export function* ordered(instances: readonly Instance[], input: OrderInput): Ste
  * / weight does the same in one step (Efraimidis and Spirakis 2006, "Weighted random sampling with a
  * reservoir"). Instances with weight 0 come last.
  */
-function weighted(instances: readonly Instance[], random: () => number): Steps<Instance[]> {
-  return sortedBy(instances, (instance) => {
-    const { weight } = effective(instance);
-    // 1 - random() is in (0, 1], where the logarithm is finite.
-    return weight === 0 ? Number.POSITIVE_INFINITY : -Math.log(1 - random()) / weight;
-  });
+export function rankByWeight(weight: number, random: () => number): number {
+  // 1 - random() is in (0, 1], where the logarithm is finite.
+  return weight === 0 ? Number.POSITIVE_INFINITY : -Math.log(1 - random()) / weight;
 }
 
 function rotated(instances: readonly Instance[], turn: number): Instance[] {

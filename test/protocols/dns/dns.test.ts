@@ -18,7 +18,7 @@ import type { Core } from "../../../src/serving/contract.ts";
 import type { CoreOptions } from "../../../src/serving/core.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { noOutput } from "../../../src/serving/request.ts";
-import { register } from "../../support/values/commands.ts";
+import { deregister, register } from "../../support/values/commands.ts";
 import { localCore, aRequest } from "../../support/clusters/local-core.ts";
 import type { LocalMember } from "../../support/clusters/local-member.ts";
 import { seededRandom } from "../../support/random.ts";
@@ -139,15 +139,35 @@ test("a host name comes with its addresses, and only registered names are looked
   const { member, resolver, ask } = await serveDns();
   member.commit(register("a", { host: "web.example.com" }));
   expect(await resolver.resolveSrv("web.service.consul")).toMatchObject([{ name: "web.example.com" }]);
-  expect(await resolver.resolveCname("web.service.consul")).toEqual(["web.example.com"]);
-  expect((await ask(query("web.service.consul", "A"))).answers).toMatchObject([
-    { type: "CNAME", name: "web.service.consul", data: "web.example.com" },
+  expect((await ask(query("web.service.consul"))).additionals).toMatchObject([
     { type: "A", name: "web.example.com", data: "10.0.0.9" },
+    { type: "AAAA", name: "web.example.com", data: "2001:db8::9" },
+  ]);
+  expect((await ask(query("web.service.consul", "A"))).answers).toMatchObject([
+    { type: "A", name: "web.service.consul", data: "10.0.0.9" },
   ]);
   expect(await resolver.resolve6("web.service.consul")).toEqual(["2001:db8::9"]);
   for (const name of ["db.example.com", "db.example.com.node.consul", "db.service.consul"])
     expect((await ask(query(name, "A"))).answers).toEqual([]);
   expect(new Set(lookups.mock.calls.flat())).toEqual(new Set(["web.example.com"]));
+});
+
+test("a host name that the member cannot resolve is a CNAME that no cache keeps, unless another instance has an address", async () => {
+  mockLookups();
+  const { member, ask } = await serveDns();
+  member.commit(register("a", { host: "web.example.com" }));
+  const answers = async () => (await ask(query("web.service.consul", "A"))).answers;
+  expect(await answers()).toMatchObject([{ type: "CNAME", ttl: 0, data: "web.example.com" }]);
+  member.commit(register("b", { host: "10.0.0.5" }));
+  expect(await answers()).toMatchObject([{ type: "A", data: "10.0.0.5" }]);
+});
+
+test("a host name that stands for a service which DNS does not show gives no address, and hides no other", async () => {
+  const { member, resolver } = await serveDns({}, "services:web");
+  member.commit(register("a", { host: "10.0.0.9" }, "db"));
+  member.commit(register("a", { host: "db.service.consul" }));
+  member.commit(register("b", { host: "10.0.0.5" }));
+  expect(await resolver.resolve4("web.service.consul")).toEqual(["10.0.0.5"]);
 });
 
 test("a host name in our own domain is followed without a lookup, and a loop ends", async () => {
@@ -156,7 +176,7 @@ test("a host name in our own domain is followed without a lookup, and a loop end
   member.commit(register("a", { host: "10.0.0.5.node.consul" }));
   expect(await resolver.resolve4("web.service.consul")).toEqual(["10.0.0.5"]);
   member.commit(register("a", { host: "web.service.consul" }));
-  expect((await ask(query("web.service.consul", "A"))).answers).toHaveLength(4);
+  expect((await ask(query("web.service.consul", "A"))).answers).toMatchObject([{ type: "CNAME" }]);
   expect(lookups).not.toHaveBeenCalled();
 });
 
@@ -215,8 +235,52 @@ test("an unknown name differs from a name without such records, and both are soo
   expect(await negative("web.service.consul", "A")).toBe(codes.unknownName);
 });
 
-function offering(udpPayloadSize: number, packet: Packet): Packet {
-  const fixed = { extendedRcode: 0, ednsVersion: 0, flags: 0, flag_do: false };
+test("a name exists while a name below it does, and a tag may begin with an underscore", async () => {
+  const { member, resolver, ask } = await serveDns();
+  member.commit(register("a", { port: 5060, tags: ["_sip._udp", "v1.2"] }));
+  member.commit(register("a", {}, "pay.Api"));
+  member.commit({ ...register("db.example.com", {}, "nodes"), namespace: "rollcall.consul" });
+  expect(await resolver.resolveSrv("_sip._udp.web.service.consul")).toMatchObject([{ port: 5060 }]);
+  const codeFor = async (name: string) => codeOf(await ask(query(`${name}.consul`, "A")));
+  for (const name of ["_udp.web.service", "2.web.service", "api.service", "0.5.node", "example.com.node"])
+    expect(await codeFor(name), name).toBe(codes.done);
+  member.commit(deregister("a", "pay.Api"));
+  for (const name of ["_tcp.web.service", "3.web.service", "api.service", "ample.com.node"])
+    expect(await codeFor(name), name).toBe(codes.unknownName);
+});
+
+test("repeated queries reach all instances of a large service evenly, and the weights decide the order", async () => {
+  const { member, ask } = await serveDns();
+  const weights = Array.from({ length: 40 }, (_, i) => [0, 1, 1, 20][i % 4]!);
+  for (const [i, weight] of weights.entries()) member.commit(register(`a${i}`, { port: 1 + i, weight }));
+  const [listed, first] = [weights.map(() => 0), weights.map(() => 0)];
+  for (let round = 0; round < 400; round += 1) {
+    const { answers = [] } = await ask(query("web.service.consul"));
+    const places = answers.map((one) => (one.type === "SRV" ? one.data.port - 1 : -1));
+    for (const place of places) listed[place]! += 1;
+    first[places[0]!]! += 1;
+  }
+  // Eleven fit, so each is expected 110 times.
+  expect(Math.min(...listed)).toBeGreaterThan(80);
+  expect(Math.max(...listed)).toBeLessThan(140);
+  expect(first.reduce((sum, count, i) => sum + (weights[i] === 20 ? count : 0), 0)).toBeGreaterThan(320);
+});
+
+test("an error keeps EDNS, and an unknown version of it gets BADVERS", async () => {
+  const { member, ask } = await serveDns();
+  const edns = async (name: string, version = 0) => {
+    const response = await ask(offering(1_232, query(name), version));
+    return [codeOf(response), response.additionals];
+  };
+  expect(await edns("example.com")).toMatchObject([codes.refused, [{ type: "OPT", extendedRcode: 0 }]]);
+  expect(await edns("web.service.consul", 1)).toMatchObject([0, [{ extendedRcode: 1, ednsVersion: 0 }]]);
+  member.leaderId = null;
+  member.stale = 4_000_000;
+  expect(await edns("web.service.consul")).toMatchObject([codes.failed, [{ type: "OPT" }]]);
+});
+
+function offering(udpPayloadSize: number, packet: Packet, ednsVersion = 0): Packet {
+  const fixed = { extendedRcode: 0, ednsVersion, flags: 0, flag_do: false };
   const edns: Answer = { type: "OPT", name: ".", udpPayloadSize, options: [], ...fixed };
   return { ...packet, additionals: [edns] };
 }
@@ -242,6 +306,18 @@ test("a response over UDP fills the size that the client offers, and is truncate
   expect(whole.additionals?.filter(({ type }) => type === "A")).toHaveLength(100);
   // Node's resolver retries over TCP.
   expect(await resolver.resolveSrv("web.service.consul")).toHaveLength(100);
+});
+
+test("additional records end within 16 KiB, as systemd-resolved needs, and the answers go on", async () => {
+  const { member, ask } = await serveDns();
+  const sizesWith = async (instances: number) => {
+    for (let i = 0; i < instances; i += 1)
+      member.commit(register(`a${i}`, { host: `10.0.${i >> 8}.${i & 255}` }));
+    const { answers, additionals } = await ask(offering(65_535, query("web.service.consul")));
+    return [answers?.length, additionals?.filter(({ type }) => type === "A").length];
+  };
+  expect(await sizesWith(200)).toEqual([200, 200]);
+  expect(await sizesWith(420)).toEqual([420, 0]);
 });
 
 test("a host name that DNS cannot express does not hide the other instances", async () => {
@@ -318,4 +394,5 @@ test("DNS that is limited to a prefix finds its services by a tag, and in any ca
   for (const name of ["v1.web", "WEB"])
     expect((await ask(query(`${name}.service.consul`))).answers).toHaveLength(1);
   expect(codeOf(await ask(query("db.service.consul")))).toBe(codes.refused);
+  expect(codeOf(await ask(query("_tcp.service.consul")))).toBe(codes.done);
 });
