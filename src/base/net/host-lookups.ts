@@ -46,6 +46,14 @@ export class HostLookups {
     return asked;
   }
 
+  /**
+   * For a part that asks for hundreds of names at once. They wait in a queue of their own, because a health check that
+   * waited behind them would time out.
+   */
+  inBulk(): HostLookups {
+    return new HostLookups(this.#threads, (host) => this.addressesOf(host));
+  }
+
   #lookUp(host: string): Promise<Addresses> {
     const { promise, resolve, reject } = Promise.withResolvers<Addresses>();
     const labels = host.toLowerCase().split(".").filter(Boolean).slice(1).reverse();

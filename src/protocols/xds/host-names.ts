@@ -26,7 +26,7 @@ export class HostNames {
   readonly #lookups: HostLookups;
   readonly #names = new Map<string, HostName>();
 
-  constructor(lookups = hostLookups) {
+  constructor(lookups = hostLookups.inBulk()) {
     this.#lookups = lookups;
   }
 

@@ -201,6 +201,33 @@ test("a host name keeps its address while the resolver hangs or fails, and loses
   expect(await after(5_000)).toEqual([]);
 });
 
+test("a slow resolver delays a query by a second only for a host name that was not looked up lately", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  mockLookups().mockImplementation(
+    () => new Promise((resolve) => setTimeout(resolve, 800, [{ address: "10.0.0.9", family: 4 }])),
+  );
+  const aliases = new AliasAddresses();
+  const delayAfter = async (ms: number): Promise<number> => {
+    await vi.advanceTimersByTimeAsync(ms);
+    const beganMs = performance.now();
+    const asked = aliases.of("db").then((addresses) => ({ addresses, ms: performance.now() - beganMs }));
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect((await asked).addresses).toEqual(["10.0.0.9"]);
+    return (await asked).ms;
+  };
+  expect([await delayAfter(0), await delayAfter(10_000), await delayAfter(120_000)]).toEqual([800, 50, 800]);
+});
+
+test("the lookup for a health check does not wait behind the host names of a large service", async () => {
+  const lookups = mockLookups("10.0.0.9");
+  const aliases = new AliasAddresses();
+  const all = Promise.all(Array.from({ length: 100 }, (_, i) => aliases.of(`h${i}.example.com`)));
+  await hostLookups.addressesOf("checked.example.com");
+  expect(await all).toEqual(Array(100).fill(["10.0.0.9"]));
+  expect(lookups.mock.calls.flat().indexOf("checked.example.com")).toBeLessThan(20);
+});
+
 test("the members are the name servers of the domain, and the service consul until somebody registers one", async () => {
   const { member, resolver, ask } = await serveDns();
   const { answers, additionals } = await ask(query("consul", "NS"));
@@ -385,6 +412,13 @@ test("DNS shows only the services that its option names, and refuses the others"
   expect((await ask(query("web.service.consul", "A"))).answers).toMatchObject([{ data: "10.0.0.5" }]);
   expect(codeOf(await ask(query("web.service.shop.ns.consul", "A")))).toBe(codes.refused);
   expect(codeOf(await ask(query("other.service.consul", "A")))).toBe(codes.unknownName);
+});
+
+test("DNS does not tell that the name of a hidden service ends with the name that was asked for", async () => {
+  const { member, ask } = await serveDns({}, "services:we");
+  for (const service of ["secret.west", "web.well"]) member.commit(register("a", {}, service));
+  expect(codeOf(await ask(query("west.service.consul")))).toBe(codes.unknownName);
+  expect(codeOf(await ask(query("well.service.consul")))).toBe(codes.done);
 });
 
 test("DNS that is limited to a prefix finds its services by a tag, and in any case", async () => {
