@@ -5,11 +5,12 @@ import { nodesPlace, type InstanceKey } from "../../state/registry/model.ts";
 import { InstanceFeed, type InstanceIndex } from "../common/instance-feed.ts";
 
 class Ends implements InstanceIndex {
-  /** For each end in lower case, the instances that have it. */
-  readonly users = new Map<string, Set<string>>();
+  /** For each end in lower case, the instances that have it, with their services. */
+  readonly users = new Map<string, Map<string, string>>();
 
   put(key: InstanceKey): void {
-    for (const end of endsOf(key)) this.users.getOrInsertComputed(end, () => new Set()).add(userOf(key));
+    for (const end of endsOf(key))
+      this.users.getOrInsertComputed(end, () => new Map()).set(userOf(key), key.service);
   }
 
   delete(key: InstanceKey): void {
@@ -36,7 +37,13 @@ class EndsFeed extends InstanceFeed<Ends> {
   }
 }
 
-export async function endsAName(core: Core, namespace: string, end: string): Promise<boolean> {
+export async function endsAName(
+  core: Core,
+  namespace: string,
+  end: string,
+  isShown: (service: string) => boolean,
+): Promise<boolean> {
   await core.shared(EndsFeed).catchUp(namespace);
-  return core.shared(EndsFeed).indexOf(namespace).users.has(end.toLowerCase());
+  const users = core.shared(EndsFeed).indexOf(namespace).users.get(end.toLowerCase());
+  return users?.values().some(isShown) ?? false;
 }

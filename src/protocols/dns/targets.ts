@@ -69,7 +69,8 @@ async function findNode({ core }: Caller, name: string): Promise<Found> {
   const host = (await hostOfRegisteredNode(core, name)) ?? canonicalIp(name);
   if (host !== null && fitsInDns(host)) return { kind: "machine", host };
   const isStem =
-    /^\d{1,3}(?:\.\d{1,3}){0,2}$/.test(name) || (await endsAName(core, nodesPlace.namespace, name));
+    /^\d{1,3}(?:\.\d{1,3}){0,2}$/.test(name) ||
+    (await endsAName(core, nodesPlace.namespace, name, () => true));
   return { kind: isStem ? "stem" : "unknown" };
 }
 
@@ -79,17 +80,18 @@ async function findService(
   { namespace: written, candidates }: ServiceMeaning,
 ): Promise<Found> {
   const namespace = caller.view.serviceCount(written) > 0 ? written : written.toLowerCase();
+  const isShown = (service: string): boolean => mayLookUp(caller, namespace, service);
   const [{ service: whole, tag }] = candidates;
   // `_tcp.service` has the names of RFC 2782 below it.
   const isProtocol = tag === null && /(?:^|\.)_[^.]*$/.test(whole);
   // `v1.web` may be a service, or a tag of `web`. The query is refused only if the caller may read neither.
-  const readable = candidates.filter(({ service }) => mayLookUp(caller, namespace, service));
+  const readable = candidates.filter(({ service }) => isShown(service));
   const asked = readable.length > 0 || isProtocol ? readable : candidates;
   const found = await inTurns(findInstances(caller, namespace, asked), caller);
   if (found.kind !== "unknown") return found;
   if (namespace === "default" && tag === null && whole.toLowerCase() === "consul")
     return { kind: "members", members: await consulServers(caller.member) };
-  return isProtocol || (await endsAName(caller.core, namespace, whole)) ? { kind: "stem" } : found;
+  return isProtocol || (await endsAName(caller.core, namespace, whole, isShown)) ? { kind: "stem" } : found;
 }
 
 function* findInstances(caller: Caller, namespace: string, candidates: readonly Candidate[]): Steps<Found> {
