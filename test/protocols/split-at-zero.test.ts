@@ -105,6 +105,24 @@ test("go-zero's consumers do not get a version at 0%, unless no other is up", ()
   expect(ids()).toEqual(["v2"]);
 });
 
+test("a go-zero consumer that watches gets the new keys before it loses the old ones, so its list is never empty", async () => {
+  const member = servedMember();
+  for (const id of ["v1", "v2"]) member.commit(register(id, { version: id }, service));
+  member.commit(splitBy([["v1", 100]]));
+  const seen: string[] = [];
+  const changed = (_: number, changes: readonly ListChange[]): void => {
+    for (const { before, after } of changes)
+      seen.push(`${after === null ? "delete" : "put"} ${(after ?? before)!.name.slice(range.name.length)}`);
+  };
+  const sink = { changed, lost: () => expect.unreachable() };
+  member.core.own.follow(selectKeys(range), sink, member.registry.revision + 1);
+  for (const command of [splitBy([["v2", 100]]), deregister("v2", service)]) {
+    member.commit(command);
+    await member.core.own.keysDelivered();
+  }
+  expect(seen).toEqual(["put v2", "delete v1", "put v1", "delete v2"]);
+});
+
 test("a go-zero consumer that watches has the same keys as one that reads, through any changes and splits", async () => {
   const id = fc.constantFrom("a", "b", "c");
   const declared = fc.record({

@@ -190,7 +190,11 @@ function withSplit(
       changes.push(shown.has(instance) ? { before: null, after } : { before: key, after: null });
   }
   const names = new Set(changes.map(({ before, after }) => (after ?? before)!.name));
-  return [...own.filter(({ after }) => after === null || !names.has(after.name)), ...changes];
+  const all = [...own.filter(({ after }) => after === null || !names.has(after.name)), ...changes];
+  // Consumers apply each change at once, and fail calls while their list is empty. So keys that go for good come last.
+  const staying = new Set(all.map(({ after }) => after?.name));
+  const goes = ({ before, after }: ListChange): boolean => after === null && !staying.has(before!.name);
+  return all.toSorted((left, right) => Number(goes(left)) - Number(goes(right)));
 }
 
 /**
