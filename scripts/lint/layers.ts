@@ -267,7 +267,7 @@ export const unlimitedUsers: Readonly<Record<string, string>> = {
   "consul/keys/spelling.ts": "a lock waits for the holder of its other spelling, whatever the token covers",
   "consul/services/lookup.ts": "every token may read the nodes of its services",
   "consul/services/registration.ts": "a registration keeps the probes and services that it does not change",
-  "dns/beyond-rights.ts": "the health of a node, and the spellings of a name, decide an answer",
+  "dns/beyond-rights.ts": "the spellings of a name decide an answer",
   "etcd/queue.ts": "a client that has lost its token leaves the queue of a lock",
   "nacos/records.ts": "the records of namespaces, and the history of deleted configurations",
   "native/presence/session.ts": "reports a client that has gone",

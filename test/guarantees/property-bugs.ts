@@ -23,8 +23,8 @@ export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>
   {
     name: "DNS cuts the list before it filters by the address family",
     file: "protocols/dns/records.ts",
-    find: `of shuffled(targets, random))`,
-    replace: `of shuffled(targets, random).take(32))`,
+    find: `hostsOf(called.map(effective))`,
+    replace: `hostsOf(called.slice(0, 32).map(effective))`,
     unitTest: { file: "dns/any-query", error: /it is empty, but an instance matches|it lacks instances/ },
   },
   {

@@ -102,7 +102,7 @@ export class DnsForwarder {
       answers: taken.map(({ answer }) => answer),
       isTruncated,
       authorities,
-      additionals: [...Map.groupBy(addresses, ({ name }) => name).values()],
+      additionals: Map.groupBy(addresses, ({ name }) => name).values(),
     });
   }
 }

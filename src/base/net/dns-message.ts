@@ -42,7 +42,7 @@ export interface Records {
   readonly isTruncated?: boolean;
   readonly authorities?: readonly Answer[];
   /** In groups that are sent whole or not at all (RFC 2181, 9). */
-  readonly additionals?: readonly (readonly Answer[])[];
+  readonly additionals?: Iterable<readonly Answer[]>;
 }
 
 const headerBytes = 12;
@@ -130,12 +130,16 @@ export function responseTo(query: Omit<Query, "question">, code: number, records
   const { head, edns } = query;
   const answers = (records.answers ?? []).map(encodeAnswer);
   let left = Math.min(roomIn(query), additionalsEndMax - head.length) - bytesOf(answers);
-  const whileRoom = (groups: readonly (readonly Answer[])[]): Buffer[] =>
-    groups.flatMap((group) => {
-      const encoded = left < 0 ? [] : group.map(encodeRecord);
+  const whileRoom = (groups: Iterable<readonly Answer[]>): Buffer[] => {
+    const taken = [];
+    for (const group of groups) {
+      const encoded = group.map(encodeRecord);
       left -= bytesOf(encoded);
-      return left < 0 ? [] : encoded;
-    });
+      if (left < 0) break;
+      taken.push(...encoded);
+    }
+    return taken;
+  };
   const authorities = whileRoom([records.authorities ?? []]);
   const additionals = whileRoom(records.additionals ?? []);
   if (edns !== undefined) additionals.push(encodeRecord(ownEdns(edns, code)));

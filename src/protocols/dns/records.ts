@@ -13,7 +13,7 @@ import { canonicalIp } from "../../base/net/ip-address.ts";
 import { inTurns } from "../../serving/overload/long-work.ts";
 import { rankByWeight } from "../../serving/reads/ordering.ts";
 import { versionOf } from "../../state/registry/labels.ts";
-import { effective } from "../../state/registry/model.ts";
+import { effective, type Instance } from "../../state/registry/model.ts";
 import { weightedIfUp, withoutVersionsAtZero } from "../common/split-weights.ts";
 import { AliasAddresses } from "./alias-addresses.ts";
 import { domainOf, labelOfIp } from "./names.ts";
@@ -58,11 +58,32 @@ export function startOfAuthority(domain: string): SoaAnswer {
  * For A and AAAA records. The split counts before the address family: a client asks for both, and would send all its
  * calls to a version at 0% if only that had IPv6.
  */
-async function callableIn(found: Found, { caller }: Zone): Promise<readonly Omit<Target, "port">[]> {
-  if (found.kind === "machine") return [{ host: found.host, weight: 1 }];
-  if (found.kind === "members") return found.members;
-  if (found.kind !== "instances") return [];
-  return (await inTurns(withoutVersionsAtZero(found.split, found.instances), caller)).map(effective);
+async function callableIn(found: Found, { caller }: Zone): Promise<Hosts> {
+  if (found.kind === "machine") return hostsOf([{ host: found.host, weight: 1 }]);
+  if (found.kind === "members") return hostsOf(found.members);
+  if (found.kind !== "instances") return hostsOf([]);
+  const called = await inTurns(withoutVersionsAtZero(found.split, found.instances), caller);
+  return hostsIn.getOrInsertComputed(called, () => hostsOf(called.map(effective)));
+}
+
+/** The weight of each host, with all its instances. */
+type Hosts = Readonly<Record<"A" | "AAAA" | "names", Map<string, number>>>;
+
+/** Most queries get the same array of instances as the one before. */
+const hostsIn = new WeakMap<readonly Instance[], Hosts>();
+
+function hostsOf(targets: readonly Omit<Target, "port">[]): Hosts {
+  const hosts: Hosts = { A: new Map(), AAAA: new Map(), names: new Map() };
+  for (const { host, weight } of targets) {
+    const family = isIP(host);
+    if (family === 6) addWeight(hosts.AAAA, canonicalIp(host)!, weight);
+    else addWeight(family === 4 ? hosts.A : hosts.names, host, weight);
+  }
+  return hosts;
+}
+
+function addWeight(weights: Map<string, number>, host: string, weight: number): void {
+  weights.set(host, (weights.get(host) ?? 0) + weight);
 }
 
 /** For SRV records, in a random order. */
@@ -84,29 +105,22 @@ async function endpointsIn(found: Found, { caller }: Zone): Promise<Iterable<Tar
 }
 
 /** Host names give their addresses under the name that was asked for: a CNAME would hide its SRV records in a cache. */
-async function addressRecords(
-  query: Query,
-  targets: readonly Omit<Target, "port">[],
-  zone: Zone,
-): Promise<Records> {
+async function addressRecords(query: Query, hosts: Hosts, zone: Zone): Promise<Records> {
   const { name, type } = query.question;
   const { random } = zone.caller.core;
-  const hostNames = new Set(targets.map(({ host }) => host).filter((host) => isIP(host) === 0));
-  const looked = await addressesByName(shuffled(hostNames, random).take(answersMax), zone);
-  const offers = new Map<string, { readonly answer: Answer; weight: number }>();
-  function* distinct() {
-    for (const { host, weight } of shuffled(targets, random))
-      for (const address of hostNames.has(host) ? (looked.get(host) ?? []) : [host]) {
-        if (typeOf(address) !== type) continue;
-        const ip = canonicalIp(address)!;
-        const known = offers.get(ip);
-        if (known === undefined) yield offers.getOrInsert(ip, { answer: addressRecord(name, ip), weight });
-        else known.weight += weight;
-      }
-  }
-  const { taken, isTruncated } = fitting(query, distinct());
+  const looked = await addressesByName(shuffled(hosts.names.keys(), random).take(answersMax), zone);
+  const given = type === "A" || type === "AAAA" ? hosts[type] : new Map<string, number>();
+  const weights = looked.size === 0 ? given : new Map(given);
+  for (const [host, addresses] of looked)
+    for (const address of addresses)
+      if (typeOf(address) === type) addWeight(weights, address, hosts.names.get(host)!);
+  const offers = shuffled(weights.keys(), random).map((ip) => ({
+    answer: addressRecord(name, ip),
+    weight: weights.get(ip)!,
+  }));
+  const { taken, isTruncated } = fitting(query, offers);
   const [alias] = looked.keys();
-  const hasAddress = targets.some(({ host }) => !hostNames.has(host) || looked.get(host)?.length);
+  const hasAddress = hosts.A.size + hosts.AAAA.size > 0 || looked.values().some(({ length }) => length > 0);
   if (hasAddress || alias === undefined) return { answers: byWeight(taken, random), isTruncated };
   // The client's resolver may know the name. With this TTL, no cache keeps the record.
   const cname = fitting(query, [{ answer: { type: "CNAME", name, ttl: 0, data: alias } as const }]);
@@ -152,14 +166,18 @@ async function addressesBeside(
   targets: readonly Pick<Target, "host">[],
   domain: string,
   zone: Zone,
-): Promise<readonly (readonly Answer[])[]> {
+): Promise<Iterable<readonly Answer[]>> {
   const hosts = [...new Set(targets.map(({ host }) => host))];
   const hostNames = hosts.filter((host) => isIP(host) === 0);
   const looked = await addressesByName(hostNames, zone);
   // The names come first, because the others can be asked for if they do not fit.
-  return [...hostNames, ...hosts.filter((host) => !looked.has(host))].map((host) =>
-    (looked.get(host) ?? [host]).map((address) => addressRecord(nameOf(host, domain), canonicalIp(address)!)),
-  );
+  return [...hostNames, ...hosts.filter((host) => !looked.has(host))]
+    .values()
+    .map((host) =>
+      (looked.get(host) ?? [host]).map((address) =>
+        addressRecord(nameOf(host, domain), canonicalIp(address)!),
+      ),
+    );
 }
 
 async function addressesByName(hosts: Iterable<string>, zone: Zone): Promise<Map<string, readonly string[]>> {
@@ -178,9 +196,9 @@ async function addressesOf(host: string, zone: Zone, hopsLeft = 3): Promise<read
     if (error instanceof RollcallError && error.code === "forbidden") return { kind: "unknown" };
     throw error;
   });
-  const hosts = new Set((await callableIn(found, zone)).map((target) => target.host));
-  const addresses = [...hosts].filter((one) => isIP(one) !== 0);
-  const [next] = shuffled(hosts, zone.caller.core.random);
+  const hosts = await callableIn(found, zone);
+  const addresses = [...hosts.A.keys(), ...hosts.AAAA.keys()];
+  const [next] = shuffled(hosts.names.keys(), zone.caller.core.random);
   return addresses.length > 0 || next === undefined ? addresses : addressesOf(next, zone, hopsLeft - 1);
 }
 

@@ -17,7 +17,7 @@ import { regionsOf } from "../common/regions.ts";
 import { instancesNamed } from "../common/services.ts";
 import { splitOf } from "../common/split-weights.ts";
 import { portOf, serversOf } from "../consul/members/servers.ts";
-import { isNodeUp, mayLookUp } from "./beyond-rights.ts";
+import { mayLookUp } from "./beyond-rights.ts";
 import { endsAName } from "./dotted-names.ts";
 import { meaningOf, type Candidate, type Meaning } from "./names.ts";
 import { hostOfRegisteredNode } from "./nodes.ts";
@@ -94,6 +94,13 @@ async function findService(
   return isProtocol || (await endsAName(caller.core, namespace, whole, isShown)) ? { kind: "stem" } : found;
 }
 
+/** A service has the same array until it changes. So a query for a few of its instances does not visit all. */
+const upIn = new WeakMap<readonly Instance[], readonly Instance[]>();
+
+function isListed(instance: Instance): boolean {
+  return statusOf(instance) === "up" && fitsInDns(instance.declared.host);
+}
+
 function* findInstances(caller: Caller, namespace: string, candidates: readonly Candidate[]): Steps<Found> {
   const registry = caller.view;
   let isStem = false;
@@ -105,14 +112,10 @@ function* findInstances(caller: Caller, namespace: string, candidates: readonly 
     };
     const named = instancesNamed(registry, namespace, service);
     const split = splitOf(registry, named);
-    const instances = yield* filterInSteps(
-      named,
-      (instance) =>
-        statusOf(instance) === "up" &&
-        (wanted === undefined || effective(instance).tags.some(isWanted)) &&
-        fitsInDns(instance.declared.host) &&
-        isNodeUp(caller, instance),
-    );
+    const up = upIn.get(named) ?? (yield* filterInSteps(named, isListed));
+    upIn.set(named, up);
+    const instances =
+      wanted === undefined ? up : yield* filterInSteps(up, (one) => effective(one).tags.some(isWanted));
     if (instances.length > 0) return { kind: "instances", instances, split };
   }
   return { kind: isStem ? "stem" : "unknown" };
