@@ -6,7 +6,7 @@
 import {
   accessRights,
   parseGrants,
-  parseSelectors,
+  parseSelector,
   selectorOf,
   selectorRule,
   type AccessRight,
@@ -48,7 +48,7 @@ export function readTokens({
   );
   // Reading it as a list would widen a token that is in use.
   for (const { name, grants = [] } of tokens)
-    for (const text of grants.map(selectorOf).filter((one) => parseSelectors(one)?.length !== 1))
+    for (const text of grants.map(selectorOf).filter(looksLikeList))
       doubt?.(
         `${path} has "${text}" as one grant of the token ${name}. If it is a list, put each item in its own quotes.`,
       );
@@ -62,6 +62,11 @@ export function readTokens({
   if (problems.length > 0)
     throw new ConfigError(problems.map((problem) => `The token file ${path}: ${problem}.`));
   return tokens;
+}
+
+/** A space alone makes no list, because the name of a service may have one. */
+function looksLikeList(selector: string): boolean {
+  return selector.includes(",") || selector.split(/\s+/).filter(parseSelector).length > 1;
 }
 
 function listIn(

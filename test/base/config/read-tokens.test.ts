@@ -60,12 +60,26 @@ test.each(wrong)(
   },
 );
 
-test("a list that was written as one grant is named as a mistake", () => {
+test.for(["a-, keys", "a- keys:a/", "a-,b-"])(
+  "a list that was written as one grant is named as a mistake: services:%s",
+  (prefix) => {
+    const doubts: string[] = [];
+    const text = JSON.stringify({
+      tokens: [{ name: "a", sha256, grants: { write: [`services:${prefix}`] } }],
+    });
+    const [token] = readTokens({ path: "tokens.json", text, doubt: (one) => doubts.push(one) });
+    expect(token?.grants).toMatchObject([{ on: "services", prefix }]);
+    expect(doubts).toEqual([expect.stringContaining(`"services:${prefix}" as one grant of the token a`)]);
+  },
+);
+
+test("a grant may name a service or a key that has a space", () => {
   const doubts: string[] = [];
-  const text = JSON.stringify({ tokens: [{ name: "a", sha256, grants: { write: ["services:a-, keys"] } }] });
+  const grants = { write: ["services=Order Service", "keys:my keys/"] };
+  const text = JSON.stringify({ tokens: [{ name: "a", sha256, grants }] });
   const [token] = readTokens({ path: "tokens.json", text, doubt: (one) => doubts.push(one) });
-  expect(token?.grants).toMatchObject([{ on: "services", prefix: "a-, keys" }]);
-  expect(doubts).toEqual([expect.stringContaining('"services:a-, keys" as one grant of the token a')]);
+  expect(token?.grants).toMatchObject([{ prefix: "Order Service" }, { prefix: "my keys/" }]);
+  expect(doubts).toEqual([]);
 });
 
 test("grants beside the list that reach no token are named with their line", () => {
