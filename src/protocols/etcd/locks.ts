@@ -4,7 +4,6 @@ import type { Key } from "../../state/keyspace/model.ts";
 import { isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
-import { selectKeys } from "../common/keys/key-selection.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
 import { deleteRange } from "./writes.ts";
@@ -23,6 +22,8 @@ import type {
 } from "./messages.ts";
 import { keyValueOf, leaseNameOf, nameOf } from "./names.ts";
 import { becomeFirst, firstIn, leave, rangeBelow } from "./queue.ts";
+import { QueueIndex } from "./queue-index.ts";
+import { mustSeeRange } from "./rights.ts";
 
 export async function lock(call: GrpcCall, { name, lease }: LockRequest): Promise<Sendable<LockResponse>> {
   const { key } = await becomeFirst(call, name, new Uint8Array(), lease);
@@ -95,22 +96,23 @@ export async function observe(call: GrpcCall, stream: Stream<LeaderRequest, Lead
     await call.caller.read({ consistency: "linearizable" });
     const range = rangeBelow(name);
     let sent: Key | undefined;
-    const sendLeader = (): void => {
-      const first = firstIn(call, range);
-      if (first === undefined || isBlocked(stream) || first.modRevision === sent?.modRevision) return;
-      sent = first;
-      stream.send({ header: headerOf(caller, first.modRevision), kv: keyValueOf(first) });
-    };
     const ended = Promise.withResolvers<void>();
-    const watch = caller.follow(selectKeys(range), {
-      changed: sendLeader,
-      lost: (_, bug) => ended.reject(bug ?? etcdError("compacted")),
-    });
+    const sendLeader = (): void => {
+      try {
+        const first = firstIn(call, range);
+        if (first === undefined || isBlocked(stream) || first.modRevision === sent?.modRevision) return;
+        sent = first;
+        stream.send({ header: headerOf(caller, first.modRevision), kv: keyValueOf(first) });
+      } catch (error) {
+        ended.reject(error);
+      }
+    };
+    mustSeeRange(caller, range);
+    call.stayOpen().onEnd(() => ended.resolve());
+    const unfollow = caller.core.shared(QueueIndex).follow(range, "leader", sendLeader);
     sendLeader();
     output.on("drain", sendLeader);
-    call.stayOpen().onEnd(() => ended.resolve());
-    await ended.promise;
-    watch.close();
+    await ended.promise.finally(unfollow);
     return;
   }
 }

@@ -7,9 +7,9 @@
 import type { Key, KeyRange } from "../../state/keyspace/model.ts";
 import type { GrpcCall } from "../../serving/listeners/grpc/method.ts";
 import { whenThereIsRoom } from "../../serving/overload/waiting.ts";
-import { selectKeys } from "../common/keys/key-selection.ts";
 import { etcdError } from "./errors.ts";
 import { grant } from "./leases.ts";
+import { byAge, QueueIndex } from "./queue-index.ts";
 import { mustSeeRange } from "./rights.ts";
 import { latin1, leaseNameOf, nameOf } from "./names.ts";
 
@@ -31,14 +31,11 @@ export function rangeBelow(name: Uint8Array): KeyRange {
 export function firstIn({ caller }: GrpcCall, range: KeyRange): Key | undefined {
   // Among some of the keys, another one could be the first.
   mustSeeRange(caller, range);
-  let first: Key | undefined;
+  let first = caller.core.shared(QueueIndex).first(range);
+  if (first !== undefined) return first;
   for (const key of caller.view.keys(range)?.keys ?? [])
     if (first === undefined || byAge(key, first) < 0) first = key;
   return first;
-}
-
-function byAge(a: Key, b: Key): number {
-  return a.createRevision - b.createRevision;
 }
 
 /**
@@ -90,32 +87,23 @@ export async function leave(
 }
 
 async function untilFirst(call: GrpcCall, range: KeyRange, { key, revision }: Place): Promise<void> {
-  /** Throws if the place has ended with its lease. */
+  /** Throws if the place has ended with its lease. A key that was created again has another place. */
   const isFirst = (): boolean => {
-    const keys = call.caller.view.keys(range)?.keys ?? [];
-    if (!keys.some(({ name }) => name === nameOf(key))) throw etcdError("sessionExpired");
-    return keys.every(({ createRevision }) => createRevision >= revision);
+    if (call.caller.view.key(nameOf(key))?.createRevision !== revision) throw etcdError("sessionExpired");
+    return firstIn(call, range)?.createRevision === revision;
   };
   if (isFirst()) return;
   const subscription = await whenThereIsRoom(call.caller, call.stayOpen);
-  if (isFirst()) return;
-  await new Promise<void>((resolve, reject) => {
-    const look = (): void => {
-      try {
-        if (isFirst()) end(resolve);
-      } catch (error) {
-        end(() => reject(error as Error));
-      }
-    };
-    const giveUp = (): void => end(() => reject(etcdError("timedOut")));
-    const end = (settle: () => void): void => {
-      watch.close();
-      settle();
-    };
-    const watch = call.caller.follow(selectKeys(range), {
-      changed: look,
-      lost: (_, bug) => (bug === undefined ? giveUp() : end(() => reject(bug))),
-    });
-    subscription.onEnd((over) => (over.cause === "closed" ? giveUp() : end(() => reject(over.error))));
-  });
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  const look = (): void => {
+    try {
+      if (isFirst()) resolve();
+    } catch (error) {
+      reject(error);
+    }
+  };
+  const unfollow = call.caller.core.shared(QueueIndex).follow(range, revision, look);
+  look();
+  subscription.onEnd((over) => reject(over.cause === "closed" ? etcdError("timedOut") : over.error));
+  await promise.finally(unfollow);
 }
