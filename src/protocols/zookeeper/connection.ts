@@ -20,6 +20,7 @@ import { timeouts } from "../../serving/limits.ts";
 import { drained } from "../../base/net/slow-reader.ts";
 import { ReadBudget } from "../common/read-budget.ts";
 import { hasPermission, permissions } from "./access-lists.ts";
+import { ChildChanges } from "./child-changes.ts";
 import { clientOf, unscopedView, type Client } from "./client.ts";
 import { runCommand, type Figures } from "./commands.ts";
 import { httpStatusOf, toZooKeeperError, ZooKeeperError, zooKeeperErrors } from "./errors.ts";
@@ -342,6 +343,8 @@ export class Connection implements Watcher {
   async #read(client: Client, operation: number, bytes: Buffer, response: JuteWriter): Promise<void> {
     const consistency = operation === operations.sync ? "linearizable" : "local";
     await client.caller.read({ consistency, waitMs: timeouts.writeMsDefault, maxStaleMs: staleMsMax });
+    if (operation === operations.setWatches || operation === operations.setWatches2)
+      await client.caller.core.shared(ChildChanges).catchUp();
     // A new watch is only for changes that the client does not see now.
     let notified = -1;
     while (notified < this.#caller.view.revision) notified = await this.#watches.catchUp(this);

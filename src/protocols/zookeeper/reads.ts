@@ -1,20 +1,17 @@
 /** Requests that read nodes, and those about watches. */
 
-import { isWithin } from "../../state/keyspace/keys-before.ts";
 import type { Key } from "../../state/keyspace/model.ts";
-import type { MachineView } from "../../state/machine/view.ts";
-import { changesForConsumers, consumedBy } from "../common/keys/consumer-keys.ts";
+import { consumedBy } from "../common/keys/consumer-keys.ts";
 import type { ReadBudget } from "../common/read-budget.ts";
 import { ResponseCache } from "../../serving/reads/response-cache.ts";
 import { hasPermission, permissions, shownAccessList, writeAccessList } from "./access-lists.ts";
+import { ChildChanges } from "./child-changes.ts";
 import type { Client } from "./client.ts";
 import { ZooKeeperError } from "./errors.ts";
 import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
 import { mustReadData, mustSee, seesNode } from "./node-rights.ts";
 import { operations } from "./operations.ts";
-import { parentOf, pathOf } from "../../state/keyspace/node-names.ts";
 import {
-  allNodes,
   childNames,
   childrenOf,
   dataOf,
@@ -188,8 +185,7 @@ function watchAgain(reader: Reader, operation: number, request: JuteReader): voi
   const [ofData, ofExistence, ofChildren] = [readPaths(), readPaths(), readPaths()];
   const [persistent, recursive] =
     operation === operations.setWatches2 ? [readPaths(), readPaths()] : [[], []];
-  reader.budget.visited(registry.revision - seen);
-  const haveChildrenChanged = childrenChangedSince(registry, seen);
+  const childChanges = reader.caller.core.shared(ChildChanges);
 
   for (const path of ofData) {
     const node = nodeAt(registry, path);
@@ -203,35 +199,10 @@ function watchAgain(reader: Reader, operation: number, request: JuteReader): voi
   }
   for (const path of ofChildren) {
     if (nodeAt(registry, path) === null) watcher.notify(watchEvents.deleted, path, registry.revision);
-    else if (haveChildrenChanged(path)) watcher.notify(watchEvents.childrenChanged, path, registry.revision);
+    else if (childChanges.hasChanged(path, seen))
+      watcher.notify(watchEvents.childrenChanged, path, registry.revision);
     else watch(reader, path, watchKinds.children);
   }
   for (const path of persistent) watch(reader, path, watchKinds.persistent);
   for (const path of recursive) watch(reader, path, watchKinds.persistentRecursive);
-}
-
-/** Whether a node has gained or lost children since that revision. True if the revision is too old to know. */
-function childrenChangedSince(registry: MachineView, revision: number): (path: string) => boolean {
-  const events = registry.eventsSince(revision);
-  if (events === null) return () => true;
-  const parents = new Set<string>();
-  const ofInstances = events.filter((event) => event.type !== "keys");
-  for (const event of events) {
-    const changes = event.type === "keys" ? event.changes : changesForConsumers(registry, allNodes, event);
-    for (const { before, after } of changes) {
-      const { name } = (after ?? before)!;
-      if (isWithin(allNodes, name) && before?.createRevision !== after?.createRevision)
-        parents.add(parentOf(pathOf(name)));
-    }
-  }
-  const byService = Map.groupBy(
-    ofInstances,
-    (event) => (event.type === "put" ? event.instance : event).service,
-  );
-  return (path) => {
-    const range = rpcxRange(path);
-    if (parents.has(path) || range === null) return parents.has(path);
-    const ofService = byService.get(path.slice(path.lastIndexOf("/") + 1)) ?? [];
-    return ofService.some((event) => changesForConsumers(registry, range, event).length > 0);
-  };
 }
