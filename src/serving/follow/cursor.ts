@@ -4,7 +4,7 @@
  * applied the change, and in slices of a few milliseconds.
  */
 
-import type { Steps } from "../../base/lib/steps.ts";
+import { finish, type Steps } from "../../base/lib/steps.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
 import type { RegistryEvent } from "../../state/machine/commands.ts";
 import type { Core } from "../contract.ts";
@@ -231,10 +231,10 @@ class Reader {
     const batches = new Map<Group<Follower>, Found[]>();
     for (const event of events) {
       const { revision } = event;
-      for (const group of index.near(event, registry)) {
+      for (const [group, part] of yield* index.near(event, registry)) {
         if (this.#isSliceOver) yield;
         try {
-          const found = { revision, changes: group.selection.changesIn(event, registry, events) };
+          const found = { revision, changes: group.selection.changesIn(part, registry, events) };
           if (found.changes.length === 0) continue;
           if (!this.#isBatched) yield* this.#notify(group, [found]);
           else if (batches.has(group)) batches.get(group)!.push(found);
@@ -292,8 +292,10 @@ class Reader {
     if (follower.isClosed) return;
     const { sink } = follower;
     try {
-      if (sink.lost === undefined) this.#delayDrains(sink.changed(from - 1, []), follower.from);
-      else follower.close();
+      if (sink.lost !== undefined) follower.close();
+      const work = sink.lost === undefined ? sink.changed(from - 1, []) : undefined;
+      if (work instanceof Iterator) finish(work as Steps<void>);
+      else this.#delayDrains(work, follower.from);
       sink.lost?.(from, bug);
     } catch (error) {
       if (bug === undefined) this.#report(error);

@@ -1,5 +1,7 @@
 /** Finds the followers that an event can concern, at a cost that does not depend on how many others there are. */
 
+import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
+import type { KeyChange } from "../../state/keyspace/model.ts";
 import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { serviceOf, servicePath, type Selection } from "./selection.ts";
@@ -42,14 +44,24 @@ export class FollowerIndex<Follower extends { readonly selection: Selection<unkn
     for (const prefix of selection.servicePrefixes) this.#byService.delete(prefix, group);
   }
 
-  near(event: RegistryEvent, view: MachineView): ReadonlySet<Group<Follower>> {
-    const found = new Set<Group<Follower>>();
-    if (isOfService(event)) this.#byService.collect(servicePath(serviceOf(event)), found);
-    else for (const { before, after } of event.changes) this.#byKey.collect((after ?? before)!.name, found);
-    // A drain takes the keys that announce the instance out of lists.
-    if (event.type === "put")
-      for (const name of view.keyNamesOf(event.instance)) this.#byKey.collect(name, found);
-    return found;
+  /**
+   * The groups that the event can concern, each with its part of the event. A transaction may change thousands of keys
+   * that each have a follower, and then no group may have to search all changes for its own.
+   */
+  *near(event: RegistryEvent, view: MachineView): Steps<Iterable<readonly [Group<Follower>, RegistryEvent]>> {
+    if (isOfService(event)) {
+      const groups = this.#byService.collect(servicePath(serviceOf(event)));
+      // A drain takes the keys that announce the instance out of lists.
+      if (event.type === "put")
+        for (const name of view.keyNamesOf(event.instance)) this.#byKey.collect(name, groups);
+      return groups.values().map((group) => [group, event]);
+    }
+    const parts = new Map<Group<Follower>, KeyChange[]>();
+    yield* forEachInSteps(event.changes, (change) => {
+      for (const group of this.#byKey.collect((change.after ?? change.before)!.name))
+        parts.getOrInsertComputed(group, () => []).push(change);
+    });
+    return parts.entries().map(([group, changes]) => [group, { ...event, changes }]);
   }
 }
 
@@ -75,11 +87,12 @@ class ByPrefix<Value> {
     if (ofLength?.size === 0) this.#values.delete(prefix.length);
   }
 
-  /** Adds the values of all prefixes of the name. */
-  collect(name: string, found: Set<Value>): void {
+  /** Adds the values of all prefixes of the name to `found`. */
+  collect(name: string, found = new Set<Value>()): Set<Value> {
     for (const [length, ofLength] of this.#values) {
       const values = length > name.length ? undefined : ofLength.get(name.slice(0, length));
       if (values !== undefined) for (const value of values) found.add(value);
     }
+    return found;
   }
 }

@@ -11,7 +11,7 @@ import { serviceResource, type Rights } from "../access/rights.ts";
 export interface Selection<Change> {
   /** Selections with the same id share the work of finding their changes, and get the same array. */
   readonly id: string;
-  /** Only events of keys and services with these prefixes reach `changesIn`. Services are named by `servicePath`. */
+  /** Only changes of keys and services with these prefixes reach `changesIn`. Services are named by `servicePath`. */
   readonly keyPrefixes: readonly string[];
   readonly servicePrefixes: readonly string[];
   /** The follower counts as a consumer of these, and its token must cover the named ones. */
