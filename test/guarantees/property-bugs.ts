@@ -57,6 +57,17 @@ export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>
     unitTest: { file: "guarantees/locks", only: "Consul", error: /two holders/ },
   },
   {
+    name: "a change of an etcd lock wakes all its waiters",
+    file: "protocols/etcd/queue-index.ts",
+    find: `changes.length === 0 ? this.wakes.keys() : []`,
+    replace: `this.wakes.keys()`,
+    unitTest: {
+      file: "guarantees/cost-of-waiting",
+      only: "passes on",
+      error: /the work grows with the size/,
+    },
+  },
+  {
     name: "a leader that is deregistered frees its id at once",
     file: "state/registry/apply/deregister.ts",
     find: `return dueAt > state.now &&`,
