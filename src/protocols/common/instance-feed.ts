@@ -127,6 +127,10 @@ export class InstanceFeed<Index extends InstanceIndex> {
     return this.#of(namespace).now();
   }
 
+  servicesRevision(namespace: string): number {
+    return this.#of(namespace).servicesRevision;
+  }
+
   #of(namespace: string): CurrentIndex<Index> {
     const known = this.#indexes.get(namespace);
     if (known !== undefined) return known;

@@ -11,6 +11,7 @@ import type { Caller, Core } from "../../serving/contract.ts";
 import { serviceResource } from "../../serving/access/rights.ts";
 import { InstanceFeed } from "../common/instance-feed.ts";
 import { instancesIn, instancesNamed, listedServices, type ListedService } from "../common/services.ts";
+import { servicesRevisionOf } from "../common/services-revision.ts";
 import { type LongText } from "../../base/lib/long-text.ts";
 import { filterInSteps, groupInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/overload/long-work.ts";
@@ -27,21 +28,26 @@ class ApplicationsFeed extends InstanceFeed<Applications> {
   }
 }
 
-export function allApplications(call: HttpCall): Promise<HttpResponse> {
+export async function allApplications(call: HttpCall): Promise<HttpResponse> {
   const { caller } = call;
-  const { view, namespace } = caller;
-  return respondEncodedOnce(call, "all", function* (format, piece) {
-    const { revision } = view;
-    const services = listedServices(view, namespace);
-    const hashcode = yield* hashcodeOf(services.values().flatMap(({ instances }) => instances));
-    const textOf = (service: ListedService): LongText =>
-      piece(joinNames("eureka", format.mediaType, namespace, service.name), service.revision, () =>
-        instancesText(format, service.instances),
-      );
-    const byName = yield* groupInSteps(services, ({ name }) => name.toUpperCase());
-    const applications = byName.entries().map(([name, all]) => format.application(name, all.map(textOf)));
-    yield* format.applications(revision, hashcode, applications);
-  });
+  const { core, view, namespace } = caller;
+  return respondEncodedOnce(
+    call,
+    "all",
+    await servicesRevisionOf(core, namespace),
+    function* (format, piece) {
+      const { revision } = view;
+      const services = listedServices(view, namespace);
+      const hashcode = yield* hashcodeOf(services.values().flatMap(({ instances }) => instances));
+      const textOf = (service: ListedService): LongText =>
+        piece(joinNames("eureka", format.mediaType, namespace, service.name), service.revision, () =>
+          instancesText(format, service.instances),
+        );
+      const byName = yield* groupInSteps(services, ({ name }) => name.toUpperCase());
+      const applications = byName.entries().map(([name, all]) => format.application(name, all.map(textOf)));
+      yield* format.applications(revision, hashcode, applications);
+    },
+  );
 }
 
 /** No client has this hash code, so those that compare it fetch everything. */
@@ -53,11 +59,14 @@ export async function changedApplications(call: HttpCall): Promise<HttpResponse>
   const feed = rights.sees(serviceResource({ namespace, service: "" }))
     ? core.shared(ApplicationsFeed)
     : null;
+  const lastChange = await servicesRevisionOf(core, namespace);
   await feed?.catchUp(namespace);
   const window = core.shared(ChangeWindow);
   const isMissingSome = window.isIncomplete(view);
   const since = window.start(view);
-  return respondEncodedOnce(call, `changes ${isMissingSome}`, function* (format) {
+  // The delta is made once more when the last change has left it. No change of a service has that revision.
+  const validFor = (): number => lastChange() + Number(lastChange() < since);
+  return respondEncodedOnce(call, `changes ${isMissingSome}`, validFor, function* (format) {
     const { revision } = view;
     const known = isMissingSome ? unknownHashcode : feed?.indexOf(namespace).hashcode;
     if (known === "") call.caller.requireCaughtUp();
@@ -76,19 +85,20 @@ export async function changedApplications(call: HttpCall): Promise<HttpResponse>
   });
 }
 
-/** Every client asks every 30 s, so a response is encoded once for each revision. */
+/** Every client asks every 30 s, so a response is encoded once for each `revision`. */
 async function respondEncodedOnce(
   call: HttpCall,
   what: string,
+  revision: () => number,
   list: (format: Format, piece: Piece) => LongText,
 ): Promise<HttpResponse> {
-  const { namespace, view } = call.caller;
+  const { namespace } = call.caller;
   call.caller.discovers({ namespace, prefix: "" });
   const format = formatFor(call);
   const { mediaType } = format;
   const { body, headers } = await encodedOnce(call, {
     query: `eureka ${namespace} ${what} ${mediaType}`,
-    revision: () => view.revision,
+    revision,
     encode: (piece) => format.document("applications", list(format, piece)),
   });
   return { kind: "whole", status: 200, headers, content: { mediaType, body } };

@@ -8,6 +8,7 @@ import { joinNames } from "../../base/lib/names.ts";
 import { matches } from "../../state/registry/query.ts";
 import { labelName } from "../common/prometheus-labels.ts";
 import { listedServices } from "../common/services.ts";
+import { servicesRevisionOf } from "../common/services-revision.ts";
 import { policies } from "../../serving/policy.ts";
 import {
   filterKey,
@@ -59,11 +60,12 @@ async function listTargets(
   requested: Parameters<typeof query>,
   only: string | null,
 ): Promise<HttpResponse> {
-  const { view } = call.caller;
+  const { view, core } = call.caller;
   const { namespace = call.caller.namespace } = requested;
   const filter = toFilter({ status: ["any"], ...requested });
   const name = joinNames("prometheus", namespace, filterKey(filter));
-  const revision = (): number => (only === null ? view : view.service(namespace, only)).revision;
+  const revision =
+    only === null ? await servicesRevisionOf(core, namespace) : () => view.service(namespace, only).revision;
   const textOf = (instances: readonly Instance[]): LongText =>
     jsonItems(instances.values().map((one) => (matches(one, filter) ? targetOf(one) : undefined)));
   const texts = (piece: Piece): LongText[] =>
