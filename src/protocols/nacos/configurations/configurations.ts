@@ -13,7 +13,7 @@ import {
   type ConfigurationName,
 } from "../../../state/keyspace/configuration-keys.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
-import type { Key, Operation } from "../../../state/keyspace/model.ts";
+import { prefixRange, type Key, type KeyRange, type Operation } from "../../../state/keyspace/model.ts";
 import { bytesOf } from "../../../state/keyspace/keyspace.ts";
 import { newestFirst, StoredKey } from "../../../state/keyspace/stored-key.ts";
 import { deletedFolder } from "../../../state/keyspace/user-keys.ts";
@@ -79,6 +79,51 @@ export function listConfigurations(
   isWanted: (one: Listed) => boolean,
 ): Promise<readonly Listed[]> {
   return wantedOf(caller, caller.view.keys(nacosKeysBelow(namespace))?.keys ?? [], namespace, isWanted);
+}
+
+/**
+ * Like `listConfigurations`, but it reads only the keys that these names can have. An empty name stands for any. With
+ * `isPrefix`, the data id only begins so.
+ */
+export function searchConfigurations(
+  caller: Caller,
+  { namespace, group, dataId }: ConfigurationName,
+  isPrefix: boolean,
+  isWanted: (one: Listed) => boolean,
+): Promise<readonly Listed[]> {
+  const rangeIn = (group: string): KeyRange => {
+    const name = configurationKeyName({ namespace, group, dataId });
+    return isPrefix || dataId === "" ? prefixRange(name) : { name };
+  };
+  const groups = group !== "" ? [group] : dataId === "" ? null : groupsIn(allRecords(caller), namespace);
+  if (groups === null) return listConfigurations(caller, namespace, isWanted);
+  // An empty range would throw on a member that has not caught up, although another group has the name.
+  const ranges = groups
+    .map(rangeIn)
+    .filter((range) => allRecords(caller).keys(range, { limit: 0 })!.count > 0);
+  return wantedOf(
+    caller,
+    ranges.flatMap((range) => caller.view.keys(range)!.keys),
+    namespace,
+    isWanted,
+  );
+}
+
+/** With more groups, a search for each would be too long for one step. */
+const groupsMax = 256;
+
+/** It jumps from one group to the next. Null if there are too many. */
+function groupsIn(keyspace: KeyspaceView, namespace: string): string[] | null {
+  const { name, end } = nacosKeysBelow(namespace);
+  const groups: string[] = [];
+  for (let from = name; groups.length <= groupsMax;) {
+    const [first] = keyspace.keys({ name: from, end: end! }, { limit: 1 })!.keys;
+    if (first === undefined) return groups;
+    const [, group = ""] = namesInKey(first.name);
+    groups.push(group);
+    from = nacosKeysBelow(namespace, group).end!;
+  }
+  return null;
 }
 
 export function listDeleted(

@@ -12,8 +12,8 @@ import {
   decoded,
   findConfiguration,
   ifAbsent,
-  listConfigurations,
   publish,
+  searchConfigurations,
   type Listed,
 } from "../configurations/configurations.ts";
 import { consoleSuccess, failure, longSuccess, success, type NacosCall } from "./call.ts";
@@ -57,7 +57,13 @@ async function select(call: NacosCall, isBlur: boolean): Promise<readonly Listed
   const [appName, content] = [parameters.text("appName"), parameters.text(filters.content)];
   const setOf = (name: string): ReadonlySet<string> => new Set(listIn(parameters.text(name)));
   const [ids, tags, types] = [setOf("ids"), setOf(filters.tags), setOf(filters.types)];
-  const named = await listConfigurations(caller, namespaceOf(call.caller, tenantIn(call)), (one) =>
+  const isPattern = (name: string): boolean => isBlur && name.includes("*");
+  const known = {
+    namespace: namespaceOf(caller, tenantIn(call)),
+    group: ids.size > 0 || isPattern(group) ? "" : group,
+    dataId: ids.size > 0 ? "" : isPattern(dataId) ? dataId.split("*", 1)[0]! : dataId,
+  };
+  const named = await searchConfigurations(caller, known, isPattern(dataId), (one) =>
     ids.size > 0 ? ids.has(idOf(one)) : fits(dataId, one.dataId) && fits(group, one.group),
   );
   if (named.length === 0) caller.requireCaughtUp();
