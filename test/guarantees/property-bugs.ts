@@ -28,6 +28,13 @@ export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>
     unitTest: { file: "dns/any-query", error: /it is empty, but an instance matches|it lacks instances/ },
   },
   {
+    name: "a change of any instance ends the wait for critical checks",
+    file: "protocols/consul/catalog/overview.ts",
+    find: `if (isFailing) namespace.lastOfFailing`,
+    replace: `namespace.lastOfFailing`,
+    unitTest: { file: "guarantees/cost-of-services", only: "wakes", error: /has woken other waiters/ },
+  },
+  {
     name: "a decision waits only for the id of its instance",
     file: "state/registry/apply/decisions.ts",
     find: `retainedOverrides.claimPlace(command, now) ??`,

@@ -16,6 +16,8 @@ import { instancesNamed } from "../common/services.ts";
 import { silenceMsOf } from "../common/regions.ts";
 import { type LongText } from "../../base/lib/long-text.ts";
 import type { ConsulCall } from "./call.ts";
+import { CurrentOverview, type Overview } from "./catalog/overview.ts";
+import type { Server } from "./members/servers.ts";
 import { factsOf } from "./translation/facts.ts";
 import { durationMs } from "./go-formats/values.ts";
 import { nodeRecord, withNodeSnapshot, nodesRevision } from "./services/lookup.ts";
@@ -62,22 +64,27 @@ export async function respondForAll(call: ConsulCall, make: MakeList, machine = 
   return encoded(call, revision, machine, make);
 }
 
-/**
- * Like `respondForAll`, for a list that also shows the members, which `make` finds in its call. With `service`, no other
- * service ends a blocking query.
- */
+/** What a list depends on, beside the members. Without either, that is every service. */
+interface Sources {
+  readonly service?: string;
+  /** Numbers of the overview. The list stays the same while they do. */
+  readonly changes?: (overview: Overview, servers: readonly Server[]) => readonly number[];
+}
+
+/** Like `respondForAll`, for a list that also shows the members, which `make` finds in its call. */
 export async function respondWithServers(
   call: ConsulCall,
   make: MakeList,
   machine: string,
-  service = "",
+  { service = "", changes }: Sources = {},
 ): Promise<HttpResponse> {
   if (call.region !== undefined) return respondForAll(call, make, machine);
   const lists = call.caller.core.shared(ServerLists);
-  const ofServices = (): number =>
+  const present = (): number =>
     service === ""
       ? call.directory.servicesRevision
       : Math.max(serviceRevision(call, service), nodesRevision(call));
+  let ofServices = present;
   const revisionOf = (list: ServerList): number => Math.max(ofServices(), list.revision);
   // A list that is not recorded has a lower index, so that its client gets the next recorded one at once.
   const shownOf = (list: ServerList): number => Math.max(0, revisionOf(list) - Number(!list.isRecorded));
@@ -88,9 +95,20 @@ export async function respondWithServers(
     const shown = shownOf(lists.latest);
     return lists.latest.isKnown || shown === seen ? shown : revisionOf(lists.latest);
   };
+  const overview = call.caller.core.shared(CurrentOverview);
+  if (changes !== undefined && seen !== null) await overview.catchUp();
   await lists.refresh();
+  // All members must agree on an index, so every service raises it. But as in Consul, not every service ends a wait.
+  if (changes !== undefined && seen !== null && revision() === seen) {
+    const [first, atFirst, { servers }] = [overview.now(), present(), lists.latest];
+    const before = changes(first, servers);
+    const isSame = (): boolean =>
+      overview.now() === first && changes(first, servers).every((change, i) => change === before[i]);
+    ofServices = () => (isSame() ? atFirst : present());
+  }
   const awaited = [{ namespace: call.namespace, service }, nodesPlace];
   if (await waitForChange(call, awaited, revision, serversEveryMs)) await setTimeout(gatherMs);
+  ofServices = present;
   const list = lists.latest;
   return encoded({ ...call, servers: list.servers }, () => shownOf(list), machine + list.text, make);
 }

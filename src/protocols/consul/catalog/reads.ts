@@ -4,7 +4,7 @@ import { compareText } from "../../../base/lib/names.ts";
 import type { HttpResponse } from "../../../serving/listeners/http/response.ts";
 import type { Piece } from "../../../serving/listeners/http/encoded-lists.ts";
 import { checkStatuses } from "../../../state/registry/checks.ts";
-import { nodesPlace, type Instance } from "../../../state/registry/model.ts";
+import { isNode, nodesPlace, type Instance } from "../../../state/registry/model.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
 import { serviceResource } from "../../../serving/access/rights.ts";
 import { regionsOf } from "../../common/regions.ts";
@@ -21,6 +21,7 @@ import {
   filterInSteps,
   forEachInSteps,
   groupInSteps,
+  itemsPerStep,
   mapInSteps,
   sortInSteps,
   type Steps,
@@ -40,9 +41,11 @@ import {
   tagsOf,
   type CheckJson,
 } from "../translation/instances.ts";
-import { nodeNamed, nodeRecord, servicesOn, isRegistered } from "../services/lookup.ts";
+import { nodeNamed, nodeRecord, nodesRevision, servicesOn, isRegistered } from "../services/lookup.ts";
 import { isSameName } from "../machine.ts";
 import { consulService, machineChecksJson } from "../members/members.ts";
+import type { Server } from "../members/servers.ts";
+import { CurrentOverview, failingStatuses, type Overview } from "./overview.ts";
 import { scaleFor, type Scale } from "../../../base/lib/split-scale.ts";
 import { splitOf, weightedIfUp } from "../../common/split-weights.ts";
 
@@ -90,7 +93,7 @@ function respondForInstances(
     yield* jsonText(itemsOf(kept, (instance) => describe(snapshotCall, instance, scale)));
   }
   return isOfServers(call)
-    ? respondWithServers(call, list, "", serviceIn(call))
+    ? respondWithServers(call, list, "", { service: serviceIn(call) })
     : respondForService(call, serviceIn(call), list);
 }
 
@@ -133,21 +136,24 @@ export function healthChecks(call: ConsulCall): Promise<HttpResponse> {
   return respondForInstances(call, (_, instance) => checksJson(instance), isKept);
 }
 
-export function healthState(call: ConsulCall): Promise<HttpResponse> {
+export async function healthState(call: ConsulCall): Promise<HttpResponse> {
   const { state = "" } = call.names;
   if (!["any", "unknown", ...checkStatuses].includes(state))
     throw invalidArgument([{ pointer: "state", detail: "must be any, passing, warning or critical" }]);
   const isKept = filterOf(call, shapes.check);
   const { query, caller, namespace } = call;
+  const isOfAll = state === "any" || state === "passing";
+  if (!isOfAll) await caller.core.shared(CurrentOverview).catchUp();
   function* list(snapshotCall: ConsulCall, piece: Piece): LongText {
-    const services = listedServices(caller.view, namespace);
+    const { services, names, describers } = yield* isOfAll
+      ? everything(snapshotCall)
+      : failing(snapshotCall, state);
     const isMeant = isMeantNode(snapshotCall);
     const kept = (checks: readonly CheckJson[], service?: Instance): CheckJson[] =>
       checks.filter(
         (check) =>
           (state === "any" || check.Status === state) && isMeant(check.Node, service) && isKept(check),
       );
-    const { names, describers } = yield* nodeNames(snapshotCall, services);
     const ofNodes = itemsOf(names, (node) =>
       kept(machineChecksJson(snapshotCall, node), describers.get(node)),
     );
@@ -162,12 +168,71 @@ export function healthState(call: ConsulCall): Promise<HttpResponse> {
     const texts = services.map((one) => piece(name + one.name, one.revision, () => jsonItems(checksIn(one))));
     yield* within("[", withCommas([jsonItems(ofNodes), ...texts]), "]");
   }
+  const changes = (overview: Overview, servers: readonly Server[]): number[] => [
+    overview.lastOfFailing(namespace),
+    overview.lastOnFailingNode,
+    query.has("node-meta") ? nodesRevision(call) : 0,
+    ...servers.map(({ node, health }) => (health === "up" ? 0 : overview.lastOn(node))),
+  ];
   // Only the list of passing checks has the caller's machine.
   return respondWithServers(
     call,
     list,
-    ["any", "passing"].includes(state) || call.query.has("near") ? call.machine : "",
+    isOfAll || query.has("near") ? call.machine : "",
+    isOfAll ? {} : { changes },
   );
+}
+
+/** Where to look for checks. */
+interface Checked extends Nodes {
+  readonly services: readonly ListedService[];
+}
+
+function* everything(call: ConsulCall): Steps<Checked> {
+  const services = listedServices(call.caller.view, call.namespace);
+  const all = services.values().flatMap(({ instances }) => instances);
+  return { services, ...(yield* nodeNames(call, all, call.nodes ?? [])) };
+}
+
+/** Only the instances that have a check in this state, and the nodes that may have one. */
+function* failing(call: ConsulCall, state: string): Steps<Checked> {
+  const { caller, namespace, servers = [] } = call;
+  const overview = currentOverview(call);
+  const status = failingStatuses.find((one) => one === state);
+  const [found, nodes] = [namespace, nodesPlace.namespace].map((of) =>
+    status ? overview.failing(of, status) : [],
+  );
+  const records = nodes!.filter(isNode);
+  const unwell = servers.filter(({ health }) => health !== "up").map(({ node }) => node);
+  const onNodes = [...new Set([...records.map(({ id }) => id), ...unwell])].map((node) =>
+    overview.on(namespace, node),
+  );
+  const isSeen = ({ service }: Pick<Instance, "service">): boolean =>
+    caller.rights.sees(serviceResource({ namespace, service }));
+  const revisions = new Map<string, number>();
+  for (const service of new Set(found!.map((one) => one.service)))
+    if (isSeen({ service })) revisions.set(service, caller.view.service(namespace, service).revision);
+
+  const sorted = yield* sortInSteps(
+    yield* filterInSteps(found!, ({ service }) => revisions.has(service)),
+    (left, right) => compareText(left.service, right.service) || compareText(left.id, right.id),
+  );
+  const byService = yield* groupInSteps(sorted, ({ service }) => service);
+  const services = yield* mapInSteps(byService, ([name, instances]) => ({
+    name,
+    revision: revisions.get(name)!,
+    instances,
+  }));
+  const seenOnNodes = yield* filterInSteps(
+    onNodes.values().flatMap((instances) => instances),
+    isSeen,
+  );
+  return { services, ...(yield* nodeNames(call, seenOnNodes, records)) };
+}
+
+function currentOverview({ caller, namespace }: ConsulCall): Overview {
+  if (caller.view.serviceCount(namespace) === 0) caller.requireCaughtUp();
+  return caller.core.shared(CurrentOverview).now();
 }
 
 export function healthNode(call: ConsulCall): Promise<HttpResponse> {
@@ -194,23 +259,37 @@ export function services(call: ConsulCall): Promise<HttpResponse> {
     const isKept = (instance: Instance): boolean =>
       (!query.has("node-meta") || isMeant(factsOf(instance).node, instance)) &&
       (!hasFilter || passes(onNodeJson(snapshotCall, instance)));
-    const tagsByService = new Map<string, Set<string>>(hasServers ? [["consul", new Set()]] : []);
-    yield* forEachInSteps(instancesIn(caller.view, namespace), (instance) => {
-      if (!isKept(instance)) return;
-      const tags = tagsByService.getOrInsertComputed(instance.service, () => new Set());
-      for (const tag of tagsOf(instance)) tags.add(tag);
-    });
-    yield* jsonText(new JsonPairs(tagsByService.entries().map(([name, tags]) => [name, [...tags]] as const)));
+    const tagsByService = new Map<string, readonly string[]>(hasServers ? [["consul", []]] : []);
+    const isOfAll = !hasFilter && !query.has("node-meta");
+    for (const [i, { name, instances }] of listedServices(caller.view, namespace).entries()) {
+      const kept = isOfAll ? instances : yield* filterInSteps(instances, isKept);
+      if (kept.length > 0) tagsByService.set(name, knownTags.get(kept) ?? (yield* tagsAmong(kept)));
+      if (i % itemsPerStep === 0) yield;
+    }
+    yield* jsonText(new JsonPairs(tagsByService));
   });
 }
 
-export function nodes(call: ConsulCall): Promise<HttpResponse> {
+/** By the instances of a service, which are the same array until the service changes. */
+const knownTags = new WeakMap<readonly Instance[], readonly string[]>();
+
+function* tagsAmong(instances: readonly Instance[]): Steps<readonly string[]> {
+  const tags = new Set<string>();
+  yield* forEachInSteps(instances, (instance) => tagsOf(instance).forEach((tag) => tags.add(tag)));
+  return knownTags.getOrInsert(instances, [...tags]);
+}
+
+export async function nodes(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.node);
+  const { caller, namespace } = call;
+  // Other tokens get only the nodes of their own services, as those describe them.
+  const seesAll = caller.rights.sees({ ...serviceResource({ namespace, service: "" }), isPrefix: true });
+  if (seesAll) await caller.core.shared(CurrentOverview).catchUp();
   function* list(snapshotCall: ConsulCall): LongText {
-    const { names: all, describers } = yield* nodeNames(
-      snapshotCall,
-      listedServices(snapshotCall.caller.view, snapshotCall.namespace),
-    );
+    const instances = seesAll
+      ? yield* currentOverview(call).describers(namespace)
+      : instancesIn(caller.view, namespace);
+    const { names: all, describers } = yield* nodeNames(snapshotCall, instances, snapshotCall.nodes ?? []);
     const isMeant = isMeantNode(snapshotCall);
     const meant = yield* filterInSteps(all, (name) => isMeant(name, describers.get(name)));
     const names = yield* nearFirst(snapshotCall, meant, (name) => name);
@@ -218,7 +297,8 @@ export function nodes(call: ConsulCall): Promise<HttpResponse> {
       itemsOf(names, (name) => [nodeJson(snapshotCall, name, describers.get(name))].filter(isKept)),
     );
   }
-  return respondWithServers(call, list, call.machine);
+  const changes = (overview: Overview): number[] => [overview.lastOfNodes(namespace), nodesRevision(call)];
+  return respondWithServers(call, list, call.machine, seesAll ? { changes } : {});
 }
 
 /** A node with its services by id. `null` if there is none. */
@@ -267,25 +347,27 @@ function respondForNode(
     yield* jsonText(node === null ? unknown : make(snapshotCall, node, services, describers.get(node)));
   }
   // A machine without services is a node only for its own clients.
-  return respondWithServers(call, describe, isSameName(given, call.machine) ? call.machine : "");
+  return respondWithServers(call, describe, isSameName(given, call.machine) ? call.machine : "", {
+    changes: (overview) => [overview.lastOn(given)],
+  });
 }
 
-/**
- * The machines of the caller and the members, the nodes of the services that it may read, and the registered nodes if it
- * may read those.
- */
+interface Nodes {
+  readonly names: readonly string[];
+  readonly describers: Describers;
+}
+
+/** The machines of the caller and the members, the nodes of `instances`, and the registered `nodes` if it may read those. */
 function* nodeNames(
   call: ConsulCall,
-  services: readonly ListedService[],
-): Steps<{ names: string[]; describers: Describers }> {
-  const { caller, machine, region, nodes = [], servers = [] } = call;
+  instances: Iterable<Instance>,
+  nodes: readonly Instance[],
+): Steps<Nodes> {
+  const { caller, machine, region, servers = [] } = call;
   const names = new Set(region === undefined ? [machine, ...servers.map(({ node }) => node)] : []);
   if (region === undefined && caller.rights.sees(serviceResource(nodesPlace)))
     yield* forEachInSteps(nodes, ({ id }) => names.add(id));
-  const describers = yield* describersOf(
-    call,
-    services.values().flatMap(({ instances }) => instances),
-  );
+  const describers = yield* describersOf(call, instances);
   yield* forEachInSteps(describers.keys(), (node) => names.add(node));
   return { names: yield* sortInSteps([...names], compareText), describers };
 }

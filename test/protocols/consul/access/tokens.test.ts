@@ -158,3 +158,26 @@ test("an empty header does not hide the token in the query", async () => {
   const ask = await serveTeams();
   expect((await ask("", "PUT /kv/a/x?token=a")).status).toBe(200);
 });
+
+test("the failing checks and the nodes of a team are only those of its services", async () => {
+  const ask = await serveTeams();
+  for (const name of ["a", "b"]) {
+    const Checks = [
+      { Name: `${name}-ping`, ServiceID: `${name}-web`, Status: "critical" },
+      { Name: `${name}-disk`, Status: "critical" },
+    ];
+    const entry = { Node: `${name}-node`, Address: "10.0.0.1", Service: { Service: `${name}-web` }, Checks };
+    expect((await ask("admin", "PUT /catalog/register", entry)).status).toBe(200);
+  }
+  const names = async (token: string, path: string, field: string): Promise<string[]> =>
+    (await ask(token, `GET ${path}`)).json.map((one: Record<string, string>) => one[field]);
+  expect(await names("admin", "/health/state/critical", "Name")).toEqual([
+    "a-disk",
+    "b-disk",
+    "a-ping",
+    "b-ping",
+  ]);
+  expect(await names("a", "/health/state/critical", "Name")).toEqual(["a-disk", "a-ping"]);
+  expect(await names("admin", "/catalog/nodes", "Node")).toEqual(["127.0.0.1", "a-node", "b-node"]);
+  expect(await names("a", "/catalog/nodes", "Node")).toEqual(["127.0.0.1", "a-node"]);
+});
