@@ -102,13 +102,17 @@ export async function respondWithServers(
   if (changes !== undefined && seen !== null && revision() === seen) {
     const [first, atFirst, { servers }] = [overview.now(), present(), lists.latest];
     const before = changes(first, servers);
+    // After a snapshot the wait ends, so that the overview is built again in turns.
     const isSame = (): boolean =>
-      overview.now() === first && changes(first, servers).every((change, i) => change === before[i]);
+      !overview.hasMissedEvents &&
+      overview.now() === first &&
+      changes(first, servers).every((change, i) => change === before[i]);
     ofServices = () => (isSame() ? atFirst : present());
   }
   const awaited = [{ namespace: call.namespace, service }, nodesPlace];
   if (await waitForChange(call, awaited, revision, serversEveryMs)) await setTimeout(gatherMs);
   ofServices = present;
+  if (changes !== undefined && seen !== null) await overview.catchUp();
   const list = lists.latest;
   return encoded({ ...call, servers: list.servers }, () => shownOf(list), machine + list.text, make);
 }
