@@ -7,6 +7,7 @@ import { expect, test, vi } from "vitest";
 import { changesForConsumers } from "../../src/protocols/common/keys/consumer-keys.ts";
 import { selectKeys } from "../../src/protocols/common/keys/key-selection.ts";
 import { RecentChanges } from "../../src/protocols/consul/keys/recent-changes.ts";
+import { SessionWaits } from "../../src/protocols/consul/keys/session-lists.ts";
 import { QueueIndex } from "../../src/protocols/etcd/queue-index.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { monitoringRoutes } from "../../src/protocols/native/endpoints.ts";
@@ -17,6 +18,7 @@ import { isWithin } from "../../src/state/keyspace/keys-before.ts";
 import type { Key, KeyChange, KeyRange, Operation } from "../../src/state/keyspace/model.ts";
 import { nodeName, parentOf, pathOf } from "../../src/state/keyspace/node-names.ts";
 import { Machine } from "../../src/state/machine/machine.ts";
+import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { serve } from "../protocols/native/harness.ts";
 import { put, transaction } from "../state/keyspace/keys.ts";
 import { flags, ZooKeeperClient } from "../support/clients/zookeeper-client.ts";
@@ -318,6 +320,26 @@ test("a Consul query learns of a deletion that has too many keys to remember", (
   expect(member.commit(transaction([{ kind: "delete", ...below("consul/a") }])).ok).toBe(true);
   const changed = [seen, seen + 1].map((revision) => index.hasListChanged({ name: "consul/a/0" }, revision));
   expect([changed, index.storeRevision]).toEqual([[true, false], seen + 1]);
+});
+
+test("a new Consul session ends only the waits for its own node, with one read for all the others", async () => {
+  const size = 100;
+  const { member, ask } = await serveConsul();
+  await ask("PUT", "/catalog/register", { Node: "Own", Address: "10.0.0.1" });
+  const adds = vi.spyOn(SessionWaits.prototype, "add").mockClear();
+  const { index } = await ask("GET", "/session/node/own");
+  const ended: number[] = [];
+  for (const i of range(size))
+    ask("GET", `/session/node/n${i}?index=${index}`).then(
+      () => ended.push(i),
+      () => {},
+    );
+  const own = ask("GET", `/session/node/own?index=${index}`);
+  await expect.poll(() => adds.mock.calls.length).toBe(size + 1);
+  await ask("PUT", "/session/create", { Node: "Own", NodeChecks: [] });
+  const reads = vi.spyOn(member.registry, "leases");
+  expect([(await own).json, ended]).toEqual([[expect.objectContaining({ Node: "Own" })], []]);
+  expect(reads.mock.calls.length).toBeLessThan(size / 10);
 });
 
 // ------------------------------------------------------------------ all protocols

@@ -1,7 +1,6 @@
 /** Consul's sessions: leases that hold locks on keys. */
 
 import { randomUUID } from "node:crypto";
-import { crc32 } from "node:zlib";
 import { z } from "zod";
 import { aliveCheckId } from "../../../base/lib/reserved.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
@@ -17,15 +16,16 @@ import { preview } from "../../../serving/input/invalid.ts";
 import { allKeysResource, keyResource } from "../../../serving/access/key-resources.ts";
 import { mayUseLease } from "../../../serving/access/lease-owners.ts";
 import { inTurns } from "../../../serving/overload/long-work.ts";
-import { queryHeaders, waitUntil } from "../blocking.ts";
+import { waitFor } from "../../../serving/follow/wait.ts";
+import { queryHeaders, waitMsOf, waitUntil } from "../blocking.ts";
 import { refuseNamespace, type ConsulCall } from "../call.ts";
 import { durationField, fields, lenientBody, textField } from "../go-formats/fields.ts";
 import { durationMs } from "../go-formats/values.ts";
 import { agentNode, findOn, nodeNamed } from "../services/lookup.ts";
-import { isSameName } from "../machine.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { nameBytes } from "./entry.ts";
 import { failingCheck, holderOf, sessionDataOf, type SessionData } from "./session-data.ts";
+import { indexOf, lookEveryMs, SessionLists, SessionWaits } from "./session-lists.ts";
 
 const lockDelayMsDefault = 15_000;
 
@@ -118,11 +118,14 @@ export async function destroySession(call: ConsulCall): Promise<HttpResponse> {
   return json(200, true);
 }
 
-export function sessionInfo(call: ConsulCall): Promise<HttpResponse> {
-  return respondWithSessions(call, () => {
+export async function sessionInfo(call: ConsulCall): Promise<HttpResponse> {
+  const listed = (): readonly Lease[] => {
     const lease = call.caller.view.lease(leaseIdIn(call));
     return lease !== null && maySee(call, lease) ? [lease] : [];
-  });
+  };
+  const seen = seenIndex(call);
+  if (seen !== null) await waitUntil(call, [], () => indexOf(listed()) !== seen, lookEveryMs);
+  return respondWithSessions(call, listed());
 }
 
 /** Candidates of an election look up the session that holds the lock. So a token that sees the key sees the session. */
@@ -137,36 +140,35 @@ function seesAllKeys({ caller }: ConsulCall): boolean {
 }
 
 export function listSessions(call: ConsulCall): Promise<HttpResponse> {
-  return respondWithSessions(call, () => sessionsFor(call));
+  return respondWithList(call, null);
 }
 
 export function sessionsOnNode(call: ConsulCall): Promise<HttpResponse> {
-  const { node = "" } = call.names;
-  return respondWithSessions(call, () =>
-    sessionsFor(call).filter((lease) => isSameName(sessionJson(lease).Node, node)),
-  );
+  return respondWithList(call, call.names["node"] ?? "");
 }
 
 /** A token that may not read all keys sees only its own sessions. */
-function sessionsFor(call: ConsulCall): readonly LeaseState[] {
+async function respondWithList(call: ConsulCall, node: string | null): Promise<HttpResponse> {
   const { caller } = call;
-  const all = caller.view.leases(keyRoots.consul);
-  if (seesAllKeys(call)) return all;
-  return all.filter(({ owner }) => owner !== null && caller.ownNames.includes(owner));
+  const query = { node, owners: seesAllKeys(call) ? null : caller.ownNames };
+  const listed = (): readonly Lease[] => new SessionLists(caller.view).select(query);
+  const seen = seenIndex(call);
+  if (seen !== null && indexOf(listed()) === seen)
+    await waitFor(caller, {
+      awaited: [],
+      waitMs: waitMsOf(call),
+      endsEarly: (end) => caller.core.shared(SessionWaits).add({ query, seen, end }),
+    });
+  return respondWithSessions(call, listed());
 }
 
-/** Sessions come and go without a revision. */
-const lookEveryMs = 500;
-
-/** Stands for the ids in the list, in any order. So it changes with each session that comes or goes. */
-function indexOf(sessions: readonly Lease[]): string {
-  return String(sessions.reduce((sum, { id }) => sum + crc32(id), 1));
+/** Null if the client does not want to wait. */
+function seenIndex({ query }: ConsulCall): string | null {
+  const index = query.get("index") ?? "";
+  return ["", "0"].includes(index) ? null : index;
 }
 
-async function respondWithSessions(call: ConsulCall, listed: () => readonly Lease[]): Promise<HttpResponse> {
-  const seen = call.query.get("index") ?? "";
-  if (!["", "0"].includes(seen)) await waitUntil(call, [], () => indexOf(listed()) !== seen, lookEveryMs);
-  const sessions = listed();
+async function respondWithSessions(call: ConsulCall, sessions: readonly Lease[]): Promise<HttpResponse> {
   if (sessions.length === 0) call.caller.requireCaughtUp();
   const headers = { ...queryHeaders(call, 0), "X-Consul-Index": indexOf(sessions) };
   const sorting = sortInSteps(sessions, (left, right) => compareText(left.id, right.id));
