@@ -5,7 +5,9 @@ import ipaddr from "ipaddr.js";
 
 /** 4 or 16 bytes. Null for a host name. The zone of `fe80::1%eth0` is dropped. */
 export function bytesOfIp(host: string): Buffer | null {
-  return isIP(host) === 0 ? null : Buffer.from(parse(host).toByteArray());
+  const family = isIP(host);
+  if (family === 0) return null;
+  return Buffer.from(family === 4 ? host.split(".").map(Number) : parse(host).toByteArray());
 }
 
 /** The inverse of `bytesOfIp`. Throws unless there are 4 or 16 bytes. */
@@ -15,7 +17,9 @@ export function ipOfBytes(bytes: Uint8Array): string {
 
 /** One text for all spellings of an address (RFC 5952), without its zone. Null for a host name. */
 export function canonicalIp(host: string): string | null {
-  return isIP(host) === 0 ? null : parse(host).toString();
+  const family = isIP(host);
+  if (family === 0) return null;
+  return family === 4 ? host : parse(host).toString();
 }
 
 /**

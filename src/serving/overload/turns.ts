@@ -1,11 +1,16 @@
 /**
  * Spreads many requests over several turns of the event loop. In between, the member handles renewals and the
- * messages of other members. So these stay fast, however many clients there are.
+ * messages of other members. So these stay fast, however many clients there are, and whatever they ask.
+ *
+ * Requests begin one after the other, because only then is it known how much time each has used.
  */
 
 import type { Priority } from "../policy.ts";
 
-/** How many requests begin in one turn: a few milliseconds of work. */
+/** No request begins in a turn that has lasted this long, milliseconds. */
+export const turnMs = 4;
+
+/** Some work comes after the turn, such as the entry of a write. So no more requests begin in one, even if time is left. */
 export const requestsPerTurn = 64;
 
 /**
@@ -13,6 +18,9 @@ export const requestsPerTurn = 64;
  * 2,000 etcd clients moved on two cores, renewals took up to 3.5 s with this weight, and 5 s without it.
  */
 export const listWeight = 5;
+
+/** A request comes to its work after about this many promises. If it needs more, the next one begins a little early. */
+const promisesUntilWork = 12;
 
 interface Waiter {
   /** On the monotonic clock. */
@@ -23,6 +31,9 @@ interface Waiter {
 
 export class Turns {
   #begun = 0;
+  #turnBeganAtMs = 0;
+  /** A request has begun, and has not come to its work yet. */
+  #isRunning = false;
   /** Oldest first. */
   readonly #waiting: Waiter[] = [];
 
@@ -36,19 +47,44 @@ export class Turns {
   enter(priority: Priority, sinceMs: number): Promise<void> | undefined {
     if (priority === "high") return undefined;
     const weight = priority === "list" ? listWeight : 1;
-    if (this.#waiting.length > 0 || this.#begun >= requestsPerTurn)
+    if (this.#isRunning || this.#waiting.length > 0 || !this.#hasRoom)
       return new Promise((begin) => this.#waiting.push({ sinceMs, weight, begin }));
-    if (this.#begun === 0) setImmediate(() => this.#nextTurn());
-    this.#begun += weight;
+    this.#count(weight);
     return undefined;
   }
 
-  #nextTurn(): void {
-    let count = 0;
-    for (this.#begun = 0; this.#begun < requestsPerTurn && count < this.#waiting.length; count += 1)
-      this.#begun += this.#waiting[count]!.weight;
-    const next = this.#waiting.splice(0, count);
-    if (next.length > 0) setImmediate(() => this.#nextTurn());
-    for (const { begin } of next) begin();
+  get #hasRoom(): boolean {
+    return (
+      this.#begun === 0 || (this.#begun < requestsPerTurn && performance.now() < this.#turnBeganAtMs + turnMs)
+    );
   }
+
+  #count(weight: number): void {
+    if (this.#begun === 0) {
+      this.#turnBeganAtMs = performance.now();
+      setImmediate(this.#nextTurn);
+    }
+    this.#begun += weight;
+    this.#isRunning = true;
+    void this.#letRun();
+  }
+
+  /** Not by `process.nextTick`: requests that came together must begin before that, to share a command and a send. */
+  async #letRun(): Promise<void> {
+    for (let i = 0; i < promisesUntilWork; i += 1) await Promise.resolve();
+    this.#beginNext();
+  }
+
+  #beginNext(): void {
+    this.#isRunning = false;
+    const next = this.#hasRoom ? this.#waiting.shift() : undefined;
+    if (next === undefined) return;
+    this.#count(next.weight);
+    next.begin();
+  }
+
+  readonly #nextTurn = (): void => {
+    this.#begun = 0;
+    this.#beginNext();
+  };
 }

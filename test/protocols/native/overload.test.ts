@@ -1,13 +1,13 @@
 /** Which requests are refused under overload, and what happens to their connections. */
 
 import type { IncomingMessage } from "node:http";
-import { afterEach, expect, onTestFinished, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { policyOf } from "../../../src/serving/listeners/http/app.ts";
 import { Admission, defaultAdmissionLimits } from "../../../src/serving/overload/admission.ts";
 import { endpoints, nativeRoutes, pathsOf } from "../../../src/protocols/native/endpoints.ts";
 import { routing } from "../../../src/serving/listeners/http/routing.ts";
 import { priorities, type Priority } from "../../../src/serving/policy.ts";
-import { listWeight, requestsPerTurn, Turns } from "../../../src/serving/overload/turns.ts";
+import { listWeight, requestsPerTurn, turnMs, Turns } from "../../../src/serving/overload/turns.ts";
 import { nextLevel, Pressure, pressureMax } from "../../../src/serving/overload/pressure.ts";
 import { renewAfterMs } from "../../../src/protocols/native/schema/render.ts";
 import { seededRandom } from "../../support/random.ts";
@@ -166,38 +166,56 @@ test("requests are refused while registrations wait for too long, and served aga
   expect(await statusOfRead()).toBe(200);
 });
 
-test("of many requests at once, some wait for the next turn of the event loop, and those of high priority do not", async () => {
+/** Sends requests that each take `costMs`, and gives the names of those that began in each turn of the event loop. */
+async function turnsOf(
+  requests: readonly (readonly [name: string, Priority, costMs: number])[],
+): Promise<string[][]> {
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
   const turns = new Turns();
-  const begun: string[] = [];
-  const enter = (name: string, priority: Priority): void => {
-    const turn = turns.enter(priority, 0);
-    if (turn === undefined) begun.push(name);
-    else void turn.then(() => begun.push(name));
+  const begun: string[][] = [];
+  // Every turn's mark comes before the requests that it lets begin.
+  const ended = Promise.withResolvers<void>();
+  const mark = (): void => {
+    if (begun.flat().length === requests.length) return ended.resolve();
+    begun.push([]);
+    setImmediate(mark);
   };
-  for (let i = 0; i < requestsPerTurn; i += 1) enter("first", "read");
-  expect([begun.length, turns.waitMs]).toEqual([requestsPerTurn, 0]);
-  begun.length = 0;
-  for (let i = 0; i < requestsPerTurn; i += 1) enter("later", "read");
-  enter("second", "registration");
-  enter("renewal", "high");
-  expect(begun).toEqual(["renewal"]);
-  expect(turns.waitMs).toBeGreaterThan(0);
-  await nextTurn();
-  expect(begun.splice(0)).toEqual(["renewal", ...Array<string>(requestsPerTurn).fill("later")]);
-  await nextTurn();
-  expect(begun).toEqual(["second"]);
+  mark();
+  for (const [name, priority, costMs] of requests)
+    void Promise.resolve(turns.enter(priority, 0)).then(async () => {
+      // The work of a request comes after several promises.
+      await Promise.all([Promise.resolve().then(() => {})]);
+      nowMs += costMs;
+      begun.at(-1)!.push(name);
+    });
+  await ended.promise;
+  return begun;
+}
+
+test("a turn ends by the time that its requests have used, and one of high priority does not wait", async () => {
+  const costly = (name: string) => [name, "read", 0.6 * turnMs] as const;
+  expect(await turnsOf([...["a", "b", "c", "d", "e"].map(costly), ["renewal", "high", 0]])).toEqual([
+    ["a", "renewal", "b"],
+    ["c", "d"],
+    ["e"],
+  ]);
 });
 
-test("fewer lists and watches than other requests begin in a turn", async () => {
+test("many cheap requests share a turn, and fewer lists and watches do", async () => {
+  const sizesFor = async (priority: Priority, count: number) =>
+    (await turnsOf(Array(count).fill(["cheap", priority, 0]))).map(({ length }) => length);
+  expect(await sizesFor("read", requestsPerTurn + 1)).toEqual([requestsPerTurn, 1]);
+  const lists = Math.ceil(requestsPerTurn / listWeight);
+  expect(await sizesFor("list", 2 * lists)).toEqual([lists, lists]);
+});
+
+test("the wait of the next request counts from its arrival", () => {
   const turns = new Turns();
-  const perTurn = Math.ceil(requestsPerTurn / listWeight);
-  let begun = 0;
-  for (let i = 0; i < requestsPerTurn; i += 1)
-    void Promise.resolve(turns.enter("list", 0)).then(() => (begun += 1));
-  await Promise.resolve();
-  expect(begun).toBe(perTurn);
-  await nextTurn();
-  expect(begun).toBe(2 * perTurn);
+  expect([turns.enter("read", 0), turns.waitMs]).toEqual([undefined, 0]);
+  void turns.enter("read", performance.now() - 50);
+  expect(turns.waitMs).toBeGreaterThanOrEqual(50);
 });
 
 test("reads that wait for a revision have places of their own", async () => {
