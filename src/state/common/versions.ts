@@ -178,6 +178,8 @@ export const ruleVersions = {
   placesInHistories: 11,
   /** A deregistration may say why. */
   reasonsToLeave: 11,
+  /** Deleted keys count by their number and not by their size, and may take several events. */
+  largeDeletes: 11,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

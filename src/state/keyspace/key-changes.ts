@@ -2,12 +2,12 @@
  * Changes keys for one transaction, or for the end of one lease. It remembers the old keys, to undo the changes and
  * to put them into the event.
  *
- * All changes together raise the revision by one and make one event.
+ * All changes together raise the revision by one and make one event. Only deletions that do not fit make further ones.
  */
 
 import { failure, type Failure } from "../common/failure.ts";
 import { announce, followRemainingKeys, instanceOf, renewKeyLease } from "./described-instance.ts";
-import { bytesOf, holderOf, type Keyspace, type KeyspaceContext } from "./keyspace.ts";
+import { bytesOf, bytesOfChange, holderOf, type Keyspace, type KeyspaceContext } from "./keyspace.ts";
 import { keyspaceLimits } from "./limits.ts";
 import { keyRoots, type DescribedInstance, type Key } from "./model.ts";
 import { StoredKey } from "./stored-key.ts";
@@ -100,13 +100,14 @@ export class KeyChanges {
     const count = (key: Key | null, sign: 1 | -1): void => {
       if (key === null) return;
       const bytes = bytesOf(key);
-      changed += bytes;
       growth += sign * bytes;
       if (key.lease !== "") ofLeases.set(key.lease, (ofLeases.get(key.lease) ?? 0) + sign * bytes);
     };
-    for (const { before, after } of this.#changes()) {
-      count(before, -1);
-      count(after, 1);
+    const isSplit = isInForce("largeDeletes", this.#context.state.counters);
+    for (const change of this.#changes()) {
+      if (!isSplit || !mayComeLater(change)) changed += bytesOfChange(change);
+      count(change.before, -1);
+      count(change.after, 1);
     }
     if (changed > transactionBytes)
       return failure(
@@ -154,8 +155,8 @@ export class KeyChanges {
     }
     const changes = this.#changes();
     if (changes.length === 0) return;
-    const event = { type: "keys", revision: state.nextRevision(), changes } as const;
-    events.push(event);
+    for (const part of isEndOfLease ? [changes] : inEvents(changes))
+      events.push({ type: "keys", revision: state.nextRevision(), changes: part });
     this.#keepLockDelays(changes, isEndOfLease);
     if (!isInForce("severalKeys", state.counters))
       return changeInstancesBefore9(this.#context, changes, this.#described);
@@ -202,6 +203,29 @@ export class KeyChanges {
     if (known === undefined) this.#touched.set(name, { before, after });
     else known.after = after;
   }
+}
+
+/** The removal of an instance costs much more than that of a key. So its key counts by size, as a put does. */
+function mayComeLater({ before, after }: Change): boolean {
+  return after === null && before?.incarnation === 0;
+}
+
+/** An event is one record, so its size has a bound. New keys are in the first, because they have its revision. */
+function inEvents(changes: readonly Change[]): readonly (readonly Change[])[] {
+  if (changes.length === 1) return [changes];
+  const parts: Change[][] = [[]];
+  let left = keyspaceLimits.transactionBytes;
+  for (const change of changes) if (!mayComeLater(change)) left -= bytesOfChange(change);
+  for (const change of changes) {
+    const bytes = mayComeLater(change) ? bytesOfChange(change) : 0;
+    if (bytes > 0 && bytes > left) {
+      parts.push([]);
+      left = keyspaceLimits.transactionBytes;
+    }
+    left -= bytes;
+    parts.at(bytes === 0 ? 0 : -1)!.push(change);
+  }
+  return parts;
 }
 
 /** The instance with this incarnation was removed, so its keys go too. Each has its own event, which bounds its size. */

@@ -10,10 +10,12 @@ export const keyspaceLimits = {
   /** The size of all keys together. They are in memory, including old versions that recent events hold. */
   keyspaceBytes: 256 * 1024 * 1024,
   /**
-   * The most that one transaction may change, and the most that it may return. Every event is one record, which
+   * The most that one event may change, and the most that a transaction may return. Every event is one record, which
    * members send each other in one piece of at most 8 MiB.
    */
   transactionBytes: 4 * 1024 * 1024,
+  /** By one transaction. Every member is busy with them meanwhile, for about half of an election timeout. */
+  keysDeleted: 150_000,
   /** Comparisons and operations of one transaction, with all branches. */
   operationsPerTransaction: 50_000,
   /** How many keys they may look at. */

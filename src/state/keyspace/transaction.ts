@@ -85,6 +85,7 @@ class Run {
   readonly #numbers: SequenceNumbers | null;
   #visits = 0;
   #resultBytes = 0;
+  #deleted = 0;
 
   constructor(context: KeyspaceContext, changes: KeyChanges, limits: WriterLimits | undefined) {
     this.#context = context;
@@ -177,13 +178,19 @@ class Run {
   }
 
   #delete(operation: DeleteRange): OperationResult {
+    if (isInForce("largeDeletes", this.#context.state.counters)) this.#mustHaveRoomToDelete(operation);
     const deleted = [...this.#range(operation)];
-    for (const key of deleted) {
-      this.#mustBeAllowed(key);
-      this.#changes.delete(key);
-    }
+    for (const key of deleted) this.#mustBeAllowed(key);
     const before = operation.withBefore === true ? deleted.map((key) => this.#addToResult(key)) : [];
+    for (const key of deleted) this.#changes.delete(key);
     return { kind: "delete", count: deleted.length, before };
+  }
+
+  #mustHaveRoomToDelete({ name, end }: KeyRange): void {
+    this.#deleted += end === undefined ? 1 : this.#keyspace.keys.count(name, end);
+    if (this.#deleted <= keyspaceLimits.keysDeleted) return;
+    const detail = `the transaction deletes more than ${keyspaceLimits.keysDeleted} keys; delete them in parts`;
+    throw new Refused(failure("too_large", detail));
   }
 
   #read(operation: ReadRange): OperationResult {
