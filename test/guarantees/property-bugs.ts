@@ -35,6 +35,13 @@ export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>
     unitTest: { file: "guarantees/cost-of-services", only: "wakes", error: /has woken other waiters/ },
   },
   {
+    name: "a rare exception turns off the fast count of keys",
+    file: "state/keyspace/keyspace.ts",
+    find: `else if (except === undefined && range.end`,
+    replace: `else if (except === undefined && exceptAnnouncing === undefined && range.end`,
+    unitTest: { file: "guarantees/cost-of-keys", error: /it visits more keys in a larger range/ },
+  },
+  {
     name: "a decision waits only for the id of its instance",
     file: "state/registry/apply/decisions.ts",
     find: `retainedOverrides.claimPlace(command, now) ??`,

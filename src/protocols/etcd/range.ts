@@ -35,10 +35,11 @@ export function checkRange({ key, sortOrder, sortTarget }: RangeRequest): void {
 
 /** How many keys to read; undefined for all, which sorting and filtering need. */
 export function readLimitOf(request: RangeRequest): number | undefined {
-  const { limit, sortOrder, countOnly } = request;
+  const { limit, sortOrder, sortTarget, countOnly } = request;
   if (countOnly) return 0;
   const needsAll =
-    sortOrder !== sortOrders.none ||
+    sortOrder === sortOrders.descending ||
+    (sortOrder !== sortOrders.none && sortTarget !== sortTargets.key) ||
     request.minModRevision !== 0 ||
     request.maxModRevision !== 0 ||
     request.minCreateRevision !== 0 ||

@@ -24,7 +24,7 @@ import type {
 } from "../../state/registry/view.ts";
 import { auditFilterOf } from "../access/audit-rights.ts";
 import type { Caller } from "../contract.ts";
-import { keyResource } from "../access/key-resources.ts";
+import { rangeResource, keyResource } from "../access/key-resources.ts";
 import type { Policy } from "../policy.ts";
 import { clusterResource, serviceResource } from "../access/rights.ts";
 
@@ -96,6 +96,12 @@ export class View implements MachineView {
   #seesName(name: string): boolean {
     const resource = keyResource(name);
     return resource === null || this.#caller.rights.sees(resource);
+  }
+
+  #seesAllIn(range: KeyRange): boolean {
+    if (!this.#isLimited) return true;
+    const resource = range.end === undefined ? null : rangeResource(range);
+    return resource?.kind === "keys" && this.#caller.rights.sees(resource);
   }
 
   /** Consumers of frameworks discover a service by reading the keys that announce its instances. */
@@ -346,7 +352,7 @@ export class View implements MachineView {
 
   keys(range: KeyRange, query: KeyQuery = {}): KeysFound | null {
     const except = (key: Key): boolean => !this.#seesKey(key) || query.except?.(key) === true;
-    const found = this.#all.keys(range, this.#isLimited ? { ...query, except } : query);
+    const found = this.#all.keys(range, this.#seesAllIn(range) ? query : { ...query, except });
     if (found?.count === 0) this.#lacksKeys(range.name);
     return found;
   }

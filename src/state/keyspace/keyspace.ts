@@ -27,6 +27,8 @@ export class Keyspace {
   readonly #changed: ChangedRecords;
   readonly #usage: Usage;
   readonly keys = new SortedKeys();
+  /** Those of `keys` that may announce an instance. */
+  readonly #announcingKeys = new SortedKeys();
   readonly #leases = new Map<string, KeyLease>();
   /** The leases by the root of their ids, so that a protocol can list its own without a search. */
   readonly #leasesByRoot = new Map<string, Set<KeyLease>>();
@@ -88,17 +90,24 @@ export class Keyspace {
   }
 
   /** See `KeyQuery`. Without `except`, the keys beyond the limit are counted without a visit. */
-  find(range: KeyRange, limit: number, except: KeyQuery["except"]): KeysFound {
+  find(range: KeyRange, { limit = Infinity, except, exceptAnnouncing }: KeyQuery): KeysFound {
     const keys: Key[] = [];
     let count = 0;
     for (const key of this.range(range)) {
-      if (except?.(key) === true) continue;
+      if (except?.(key) === true || (key.incarnation !== 0 && exceptAnnouncing?.(key) === true)) continue;
       count += 1;
       if (count <= limit) keys.push(key);
       else if (except === undefined && range.end !== undefined)
-        return { keys, count: this.keys.count(range.name, range.end) };
+        return { keys, count: keys.length + this.#countFrom(key.name, range.end, exceptAnnouncing) };
     }
     return { keys, count };
+  }
+
+  #countFrom(name: string, end: string, exceptAnnouncing: KeyQuery["exceptAnnouncing"]): number {
+    let count = this.keys.count(name, end);
+    if (exceptAnnouncing !== undefined)
+      for (const key of this.#announcingKeys.range(name, end)) if (exceptAnnouncing(key)) count -= 1;
+    return count;
   }
 
   /** Updates everything that depends on `keys` after a change. */
@@ -139,6 +148,7 @@ export class Keyspace {
     if (key.incarnation === 0) return;
     lease?.describing.add(key.name);
     this.announcing.add(key);
+    this.#announcingKeys.set(key);
   }
 
   #unindex(key: StoredKey): void {
@@ -147,6 +157,7 @@ export class Keyspace {
     lease?.keys.delete(key.name);
     lease?.describing.delete(key.name);
     this.announcing.delete(key);
+    if (key.incarnation !== 0) this.#announcingKeys.delete(key.name);
   }
 
   #count(key: StoredKey, sign: 1 | -1): void {

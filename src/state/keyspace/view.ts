@@ -10,6 +10,8 @@ export interface KeyQuery {
   readonly at?: number | undefined;
   /** Leaves out the keys for which it returns true. They do not count either. */
   readonly except?: ((key: Key) => boolean) | undefined;
+  /** As `except`, if it is true only for keys that announce an instance. The others are then counted without a visit. */
+  readonly exceptAnnouncing?: ((key: Key) => boolean) | undefined;
 }
 
 export interface KeysFound {

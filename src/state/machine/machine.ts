@@ -368,13 +368,11 @@ export class Machine implements MachineView {
     return this.#state.keyspace.deletedLocks.delayOf(name);
   }
 
-  keys(range: KeyRange, { limit = Infinity, at = this.revision, except }: KeyQuery = {}): KeysFound | null {
+  keys(range: KeyRange, query: KeyQuery = {}): KeysFound | null {
     const { keyspace } = this.#state;
-    const later = this.eventsSince(at);
-    if (later === null) return null;
-    if (later.length === 0) return keyspace.find(range, limit, except);
-    const keys = keysBefore(later, range, keyspace.range(range)).filter((key) => except?.(key) !== true);
-    return { keys: keys.slice(0, limit), count: keys.length };
+    if (query.at === undefined) return keyspace.find(range, query);
+    const later = this.eventsSince(query.at);
+    return later === null ? null : keysBefore(keyspace, later, range, query);
   }
 
   instanceOf(key: Key): Instance | null {

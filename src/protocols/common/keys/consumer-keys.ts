@@ -58,22 +58,24 @@ export function shownService(range: KeyRange): string | null {
 }
 
 /** Like `registry.keys`, as consumers see them. The keys that are made from instances have no old revisions. */
-export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery = {}): KeysFound | null {
-  const { limit = Infinity, at } = query;
+export function readKeys(
+  registry: MachineView,
+  range: KeyRange,
+  { limit = Infinity, at }: Pick<KeyQuery, "limit" | "at"> = {},
+): KeysFound | null {
   const listing = listingOf(range);
-  const isList = range.end !== undefined;
-  const except = (key: Key): boolean => (isList && isDrained(registry, key)) || query.except?.(key) === true;
+  const exceptAnnouncing =
+    range.end === undefined ? undefined : (key: Key): boolean => isDrained(registry, key);
   if (listing === null || (at !== undefined && at !== registry.revision))
-    return registry.keys(range, { limit, at, except });
+    return registry.keys(range, { limit, at, exceptAnnouncing });
   const keys = new Map<string, Key>();
   for (const service of servicesOf(registry, listing)) {
     for (const instance of shownAmong(registry, listing, candidatesOf(registry, listing, service))) {
       const key = keyOf(listing, instance);
-      if (isWithin(range, key.name) && !hasLostKey(instance, key) && query.except?.(key) !== true)
-        keys.set(key.name, key);
+      if (isWithin(range, key.name) && !hasLostKey(instance, key)) keys.set(key.name, key);
     }
   }
-  for (const key of registry.keys(range, { except })?.keys ?? []) keys.set(key.name, key);
+  for (const key of registry.keys(range, { exceptAnnouncing })?.keys ?? []) keys.set(key.name, key);
   const sorted = [...keys.values()].sort((left, right) => compareText(left.name, right.name));
   return { keys: sorted.slice(0, limit), count: sorted.length };
 }
