@@ -12,6 +12,9 @@ export const keyStoreTitles: Readonly<Record<KeyStoreName, string>> = {
 /** The most keys in one request of an import. */
 export const importedKeysMax = 250;
 
+/** The most keys in one request that deletes them. */
+export const deletedKeysMax = 250;
+
 export function keyPath(store: KeyStoreName, key: string): string {
   return `/v1/keys/${store}/value?key=${encodeURIComponent(key)}`;
 }

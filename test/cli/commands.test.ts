@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { permanentMark } from "../../src/base/lib/reserved.ts";
 import { forEnvoy } from "../../src/cli/envoy.ts";
 import { commandNames } from "../../src/cli/program.ts";
@@ -671,7 +672,7 @@ test("keys delete --prefix leaves a key that has changed since it was listed, an
   ];
   const { url } = await fakeApi((question) => {
     if (question.startsWith("GET")) return { body: { keys } };
-    return question.endsWith("key=a2&ifRevision=5")
+    return question.startsWith("POST") || question.endsWith("key=a2&ifRevision=5")
       ? { status: 412, body: { detail: "It has revision 6." } }
       : { body: { revision: 7 } };
   });
@@ -681,6 +682,24 @@ test("keys delete --prefix leaves a key that has changed since it was listed, an
     noted: expect.stringMatching(/a2: .*It has revision 6/),
   });
 });
+
+test.for(["consul", "zookeeper"])(
+  "keys delete --prefix removes many keys of %s with few writes",
+  async (store) => {
+    const { url, member } = await servedMember({ gateways: storeEndpoints });
+    const root = store === "zookeeper" ? "/a" : "a";
+    const names = [root, `${root}/b`, ...Array.from({ length: 300 }, (_, i) => `${root}/b/${i}`)];
+    for (const part of [names.slice(0, 200), names.slice(200)]) {
+      const body = JSON.stringify({ keys: part.map((key) => ({ key, valueBase64: "" })) });
+      expect((await fetch(`${url}/v1/keys/${store}/import`, { method: "POST", body })).status).toBe(200);
+    }
+    const { revision } = member.registry;
+    const { printed } = await rollcall("keys", "delete", store, root, "--prefix", "--yes", "-s", url);
+    expect(printed).toBe("302 of 302 keys deleted.\n");
+    expect(member.registry.revision - revision).toBeLessThanOrEqual(4);
+    expect(await (await fetch(`${url}/v1/keys/${store}?prefix=${root}`)).json()).toEqual({ keys: [] });
+  },
+);
 
 test("watch asks for the changes after the revision of --after", async () => {
   // The refusal ends the command.

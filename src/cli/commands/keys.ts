@@ -2,7 +2,7 @@ import { Argument, Option, type Command } from "commander";
 import type { Json, ListedKey } from "../../api/types.ts";
 import { queryString } from "../../client/cluster/paths.ts";
 import { counted } from "../../base/lib/in-words.ts";
-import { keyPath, keyStoreNames, type KeyStoreName } from "../../api/key-stores.ts";
+import { deletedKeysMax, keyPath, keyStoreNames, type KeyStoreName } from "../../api/key-stores.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Api } from "../requests/api.ts";
 import { wholeNumber } from "../arguments.ts";
@@ -11,6 +11,7 @@ import type { ImportOptions } from "../stores/key-transfer.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { changeEach, mustAgree, mustHaveWorked, type Outcome } from "../instances/many.ts";
+import { Progress } from "../output/progress.ts";
 import { note } from "../output/output.ts";
 
 interface Options {
@@ -214,14 +215,34 @@ async function deleteAll(
   const levels = Map.groupBy(keys.toReversed(), ({ key }) =>
     store === "zookeeper" ? key.split("/").length : 0,
   );
-  let outcomes: readonly Outcome<ListedKey, Json<"keyChanged">>[] = [];
+  const outcomes: Outcome<ListedKey, Json<"keyChanged">>[] = [];
+  const progress = new Progress("Deleted");
   for (const level of levels.values())
-    outcomes = outcomes.concat(
-      await changeEach(level, ({ key, revision }) => remove(api, store, key, revision)),
-    );
+    for (let start = 0; start < level.length; start += deletedKeysMax) {
+      outcomes.push(...(await deleteBatch(api, store, level.slice(start, start + deletedKeysMax))));
+      progress.report(`${outcomes.length} of ${keys.length}`);
+    }
+  progress.end();
   const deleted = outcomes.filter(({ failure }) => failure === undefined).map(({ item }) => item.key);
   printDone(`${deleted.length} of ${counted(keys.length, "key")} deleted.`, { deleted }, deleted);
   mustHaveWorked(outcomes.flatMap(({ item, failure }) => failure?.about(item.key) ?? []));
+}
+
+/** A batch that is refused changes nothing. Then its keys are sent one by one, and each gets its own reason. */
+async function deleteBatch(
+  api: Api,
+  store: KeyStoreName,
+  batch: readonly ListedKey[],
+): Promise<readonly Outcome<ListedKey, Json<"keyChanged">>[]> {
+  try {
+    const keys = batch.map(({ key, revision }) => ({ key, ifRevision: revision }));
+    await api.write("POST", `/v1/keys/${store}/delete`, { keys });
+    return batch.map((item) => ({ item }));
+  } catch (error) {
+    if (!(error instanceof CommandFailure)) throw error;
+    if (error.exitCode === exitCodes.unknown) return batch.map((item) => ({ item, failure: error }));
+    return changeEach(batch, ({ key, revision }) => remove(api, store, key, revision));
+  }
 }
 
 const help = `

@@ -194,6 +194,8 @@ export function rows(s: string, peerUrl: string): readonly Step[] {
     get("/v1/keys/consul/export"),
     post("/v1/keys/consul/import?overwrite=true", { keys: [{ key: s, valueBase64: "MzA=" }] }),
     drop(`/v1/keys/consul/value?key=${s}`),
+    post("/v1/keys/consul/import", { keys: [{ key: s, valueBase64: "MzA=" }] }),
+    post("/v1/keys/consul/delete", { keys: [{ key: s }] }),
     put(`/v1/configurations/G/${s}`, { body: { content: "limit: 20", type: "yaml" } }),
     get(`/v1/configurations/G/${s}`),
     get(`/v1/configurations/G/${s}/listeners`),

@@ -45,6 +45,7 @@ const before: Readonly<Record<string, string>> = {
   "GET /v1/quotas": "PUT /v1/quotas/{scope}/{name}",
   "GET /v1/services/{service}/consumers": "GET /v1/services/{service}/instances",
   "DELETE /v1/services/{service}": `DELETE ${one}`,
+  "POST /v1/keys/{store}/delete": "PUT /v1/keys/{store}/value",
   "GET /v1/keys/{store}": "PUT /v1/keys/{store}/value",
   "GET /v1/keys/{store}/export": "PUT /v1/keys/{store}/value",
   "GET /v1/configurations": "PUT /v1/configurations/{group}/{dataId}",

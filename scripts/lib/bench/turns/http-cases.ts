@@ -116,6 +116,7 @@ function native(port: number): Protocol {
       "/watch": [{ until: "}}\n" }],
       "/keys/{store}": ["etcd", "consul", "zookeeper"].map((store) => ({ names: { store } })),
       "POST /keys/{store}/import": [{ names: { store: "consul" } }],
+      "POST /keys/{store}/delete": [{ names: { store: "consul" } }],
       "/value": [{ query: `key=${id}` }],
       "PUT /value": [{ query: `key=${id}` }],
       "DELETE /value": [{ query: `key=${id}` }],

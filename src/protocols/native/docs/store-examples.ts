@@ -25,6 +25,7 @@ export const allExamples: Readonly<Record<string, Example>> = {
     query: "prefix=shop/",
     response: { keys: [{ key: key.key, valueBase64: "MjA=" }], ephemeral: 0 },
   },
+  deleteKeys: { names: ofKey.names, body: { keys: [{ key: "shop/limit" }] }, response: written },
   importKeys: {
     ...ofKey,
     query: "dryRun=true",

@@ -6,21 +6,22 @@ import type { ListedKey } from "../../../api/types.ts";
 import { keyChanged, keyPage, keyWithValue } from "../../../api/schemas.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import type { Key } from "../../../state/keyspace/model.ts";
-import { keyStoreNames, type KeyStoreName } from "../../../api/key-stores.ts";
+import { deletedKeysMax, keyStoreNames, type KeyStoreName } from "../../../api/key-stores.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
-import { body, noBody } from "../../../serving/listeners/http/body.ts";
+import { body, bodySizes, noBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import {
   flagParameter,
   integerParameter,
   pageParameters,
 } from "../../../serving/listeners/http/parameters.ts";
-import { base64Text, integer, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
+import { base64Text, integer, listOf, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
+import type { Caller } from "../../../serving/contract.ts";
 import { policies } from "../../../serving/policy.ts";
 import { repeatIdOf } from "../../../serving/writes/repeats.ts";
 import { consulStore, etcdStore } from "./flat-stores.ts";
 import { keyAsText, keyChars, keyFromText } from "../../../api/key-text.ts";
-import { changeKey, listKeys, noSuchKey, type Entry, type Store } from "./store.ts";
+import { changeKeys, listKeys, noSuchKey, type Entry, type KeyToChange, type Store } from "./store.ts";
 import { transferEndpoints } from "./transfer-endpoints.ts";
 import { zookeeperStore } from "./zookeeper-store.ts";
 
@@ -48,6 +49,22 @@ function listedKey(store: Store, stored: Key): ListedKey {
     revision: stored.modRevision,
     modifiedAt: new Date(stored.modifiedAt).toISOString(),
     hasLease: stored.lease !== "",
+  };
+}
+
+function removal(
+  caller: Caller,
+  storeName: KeyStoreName,
+  given: { readonly key: string; readonly ifRevision?: number | undefined },
+): KeyToChange {
+  const [store, key] = [stores[storeName], keyFromText(given.key)];
+  return {
+    name: store.nameOf(key),
+    ifRevision: given.ifRevision,
+    decide: (present) => {
+      if (present === null) throw noSuchKey(key);
+      return store.remove(caller, key);
+    },
   };
 }
 
@@ -83,15 +100,10 @@ export const keyEndpoints: readonly Endpoint[] = [
       const { value, valueBase64 = "", ifRevision } = call.body;
       const [store, key] = [stores[params.store], keyFromText(query.key)];
       const bytes = value === undefined ? readBase64(valueBase64)! : Buffer.from(value);
-      const limits = {
-        name: store.nameOf(key),
-        ifRevision,
-        timeoutMs: options.timeoutMs,
-        repeatId: repeatIdOf(call),
-      };
-      return json(200, {
-        revision: await changeKey(caller, limits, (present) => store.put(caller, key, bytes, present)),
-      });
+      const decide = (present: Key | null) => store.put(caller, key, bytes, present);
+      const limits = { timeoutMs: options.timeoutMs, repeatId: repeatIdOf(call) };
+      const revision = await changeKeys(caller, [{ name: store.nameOf(key), ifRevision, decide }], limits);
+      return json(200, { revision });
     },
   }),
   read({
@@ -132,18 +144,41 @@ export const keyEndpoints: readonly Endpoint[] = [
     errors: ["not_found", "precondition_failed", "conflict"],
     handle: async (call) => {
       const { caller, params, query, options } = call;
-      const [store, key] = [stores[params.store], keyFromText(query.key)];
-      const limits = {
-        name: store.nameOf(key),
-        ifRevision: query.ifRevision,
-        timeoutMs: options.timeoutMs,
-        repeatId: repeatIdOf(call),
-      };
-      const revision = await changeKey(caller, limits, (present) => {
-        if (present === null) throw noSuchKey(key);
-        return store.remove(caller, key);
+      const limits = { timeoutMs: options.timeoutMs, repeatId: repeatIdOf(call) };
+      return json(200, {
+        revision: await changeKeys(caller, [removal(caller, params.store, query)], limits),
       });
-      return json(200, { revision });
+    },
+  }),
+  write({
+    id: "deleteKeys",
+    policy: policies.writeKeys,
+    method: "POST",
+    path: "/v1/keys/{store}/delete",
+    summary:
+      "Delete several keys: all of them, or none. A ZooKeeper node must have no children before the request.",
+    params,
+    query: {},
+    body: body(
+      strict({
+        keys: listOf(
+          strict({
+            key,
+            ifRevision: integer(1, Number.MAX_SAFE_INTEGER).optional().describe(ifRevision),
+          }).meta({ id: "KeyToDelete" }),
+          1,
+          deletedKeysMax,
+        ).describe("The keys."),
+      }).meta({ id: "KeysToDelete" }),
+      { bytesMax: bodySizes.bulkBytesMax },
+    ),
+    responses: [written],
+    errors: ["not_found", "precondition_failed", "conflict"],
+    handle: async (call) => {
+      const { caller, params, options } = call;
+      const removals = call.body.keys.map((one) => removal(caller, params.store, one));
+      const limits = { timeoutMs: options.timeoutMs, repeatId: repeatIdOf(call) };
+      return json(200, { revision: await changeKeys(caller, removals, limits) });
     },
   }),
   read({

@@ -75,44 +75,47 @@ export function noSuchKey(key: string): RollcallError {
   return new RollcallError("not_found", `There is no key ${keyAsText(key)}.`);
 }
 
+export interface KeyToChange {
+  readonly name: string;
+  /** The revision of the key's last change, or 0 if it must not exist. */
+  readonly ifRevision: number | undefined;
+  readonly decide: (present: Key | null) => Change;
+}
+
 /**
- * Decides on the newest state, and writes only if that has not changed meanwhile. `ifRevision` is the revision of the
- * key's last change, or 0 if it must not exist. Resolves with the revision of the write.
+ * Decides on the newest state, and writes all keys together, only if that has not changed meanwhile. Resolves with the
+ * revision of the write.
  */
-export async function changeKey(
+export async function changeKeys(
   caller: Caller,
-  {
-    name,
-    ifRevision,
-    timeoutMs,
-    repeatId,
-  }: {
-    readonly name: string;
-    readonly ifRevision: number | undefined;
-    readonly timeoutMs: number;
-    readonly repeatId: string | null;
-  },
-  decide: (present: Key | null) => Change,
+  keys: readonly KeyToChange[],
+  { timeoutMs, repeatId }: { readonly timeoutMs: number; readonly repeatId: string | null },
 ): Promise<number> {
   await caller.read({ consistency: "linearizable", waitMs: timeoutMs });
   const attempt = async (): Promise<number> => {
     const { revision, idempotencyKey } = progressOf(caller, repeatId);
     if (revision !== null) return revision;
-    const present = caller.view.key(name);
-    const currentRevision = present?.modRevision ?? 0;
-    if (ifRevision !== undefined && ifRevision !== currentRevision) {
-      const why =
-        ifRevision === 0
-          ? "exists already"
-          : present === null
-            ? "was deleted meanwhile"
-            : "was modified meanwhile";
-      throw new RollcallError("precondition_failed", `The key ${why}.`, { currentRevision });
-    }
-    const { compare = [], operations, by = caller, isBlind = false } = decide(present);
-    const needed =
-      isBlind && ifRevision === undefined ? compare : [isUnchanged(caller.view, name), ...compare];
-    return writeOnceIf(by, needed, operations, { timeoutMs, idempotencyKey });
+    const changes = keys.map((key) => changeOf(caller, key));
+    const compare = changes.flatMap((one) => one.compare ?? []);
+    const operations = changes.flatMap((one) => one.operations);
+    return writeOnceIf(changes[0]!.by ?? caller, compare, operations, { timeoutMs, idempotencyKey });
   };
-  return caller.update(name, attempt, { timeoutMs });
+  return caller.update(keys[0]!.name, attempt, { timeoutMs });
+}
+
+function changeOf({ view }: Caller, { name, ifRevision, decide }: KeyToChange): Change {
+  const present = view.key(name);
+  const currentRevision = present?.modRevision ?? 0;
+  if (ifRevision !== undefined && ifRevision !== currentRevision) {
+    const why =
+      ifRevision === 0
+        ? "exists already"
+        : present === null
+          ? "was deleted meanwhile"
+          : "was modified meanwhile";
+    throw new RollcallError("precondition_failed", `The key ${why}.`, { currentRevision });
+  }
+  const change = decide(present);
+  if (change.isBlind === true && ifRevision === undefined) return change;
+  return { ...change, compare: [isUnchanged(view, name), ...(change.compare ?? [])] };
 }

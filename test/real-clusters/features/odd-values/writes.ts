@@ -151,6 +151,7 @@ function operatorWrites(): readonly Write[] {
     http("native", "DELETE /v1/quotas/{scope}/{name}", quota, setQuota),
     putKey,
     http("native", "DELETE /v1/keys/{store}/value", key, putKey),
+    http("native", "POST /v1/keys/{store}/delete", { names: key.names, body: { keys: [key.query] } }, putKey),
     ...Object.entries({
       consul: { key: "own/imported", flags: "7" },
       zookeeper: { key: "/imported", acl: [{ permissions: 31, scheme: "ip", id: "127.0.0.1" }] },
