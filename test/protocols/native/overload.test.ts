@@ -186,7 +186,7 @@ async function turnsOf(
   for (const [name, priority, costMs] of requests)
     void Promise.resolve(turns.enter(priority, 0)).then(async () => {
       // The work of a request comes after several promises.
-      await Promise.all([Promise.resolve().then(() => {})]);
+      for (let i = 0; i < 5; i += 1) await Promise.resolve();
       nowMs += costMs;
       begun.at(-1)!.push(name);
     });
