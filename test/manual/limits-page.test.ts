@@ -20,7 +20,7 @@ import { auditKinds } from "../../src/base/lib/audit.ts";
 import { measuredServicesMax } from "../../src/serving/metrics/service-metrics.ts";
 import { defaultAdmissionLimits } from "../../src/serving/overload/admission.ts";
 import { longJobsMax } from "../../src/serving/overload/long-work.ts";
-import { keysShare, responseCacheBytesMax } from "../../src/serving/reads/response-cache.ts";
+import { keysShare, responseCacheBytesMax, sweepEveryMs } from "../../src/serving/reads/response-cache.ts";
 import { connectionLimits } from "../../src/serving/listeners/http/http-server.ts";
 import { defaultReplicaSettings as replica } from "../../src/cluster/replica/settings.ts";
 import { emptyHeapBytes, heapLimitOfRegistry } from "../../src/cluster/runtime/memory.ts";
@@ -260,6 +260,20 @@ A request that exceeds a limit is rejected with an error that names it. The limi
 that Eureka, Nacos or a Consul session asks for is shortened to the longest TTL without an error. A protocol's
 own page lists any further limits, and [Performance](performance.md) has the measured capacity of a member.`;
 
+const memoryAfterRemovals = `## Memory after removals
+
+A member does not return to the size that it had at its start, even if everything is removed.
+
+| What stays | Up to | Until |
+|---|---|---|
+| Changes from which a watch resumes | ${size(eventLimits.bytes)} | newer changes replace them. They never expire, so that an idle watch can resume |
+| History, and the other data under ${retention} | the limits there | the times there, or until newer entries replace them |
+| Cached responses | ${size(responseCacheBytesMax)} | ${time(sweepEveryMs)} to ${time(2 * sweepEveryMs)} after their last use |
+
+Together they fit into the smallest heap that [Sizing](sizing.md#memory) recommends. Node collects garbage late while
+it has room, so the process can be several times as large as its data. \`rollcall_memory_used_bytes\` shows the memory that counts
+towards the member's limit.`;
+
 test("src/manual/limits.md has the limits that the code enforces", async () => {
   const adjustable = optionNames.filter((name) => name.endsWith("Max"));
   const page = [
@@ -267,6 +281,7 @@ test("src/manual/limits.md has the limits that the code enforces", async () => {
     ...Object.entries(sections).map(
       ([title, rows]) => `## ${title}\n\n${table("| | Limit |", Object.entries(rows))}`,
     ),
+    memoryAfterRemovals,
     "## Adjustable limits\n\nThese [options](options.md) apply to each member. For the two rate limits, 0 means no limit. The other three\nlimits cannot be turned off.",
     table(
       "| Option | Default |",

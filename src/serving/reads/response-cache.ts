@@ -4,14 +4,22 @@
  */
 
 import { LRUCache } from "lru-cache";
+import type { Steps } from "../../base/lib/steps.ts";
 import type { Consumed } from "../clients/clients.ts";
 import type { Caller, Core } from "../contract.ts";
+import { ownWorkInTurns } from "../overload/long-work.ts";
 import type { Rights } from "../access/rights.ts";
 
 export const responseCacheBytesMax = 64 * 1024 * 1024;
 
 /** Reads of keys get this share of the cache. Every write outdates all of them, so they must not push out the lists. */
 export const keysShare = 1 / 16;
+
+/** An entry that nobody has used between two sweeps is dropped. Otherwise the lists of removed services would stay. */
+export const sweepEveryMs = 300_000;
+
+/** The key of an entry that is never read, so all older entries are unused since the last sweep. */
+const lastSweep = "last sweep";
 
 /** What an entry costs beside its bytes and its name, roughly: its other fields and the map's own memory. */
 const entryOverheadBytes = 512;
@@ -35,12 +43,23 @@ export class ResponseCache {
   /** The entries for reads of keys, which all have one revision. */
   #ofKeys = { revision: -1, keys: [] as string[], bytes: 0 };
 
-  constructor(_: Core | null, bytesMax = responseCacheBytesMax) {
+  constructor(core: Core | null, bytesMax = responseCacheBytesMax) {
     this.bytesMax = bytesMax;
     this.#entries = new LRUCache({
       maxSize: bytesMax,
       sizeCalculation: ({ body }, key) => costOf(key, body),
     });
+    if (core === null) return;
+    const timer = setInterval(() => void ownWorkInTurns(this.#sweep()), sweepEveryMs).unref();
+    core.onStop(() => clearInterval(timer));
+  }
+
+  *#sweep(): Steps<void> {
+    while (this.#entries.has(lastSweep)) {
+      this.#entries.pop();
+      yield;
+    }
+    this.#entries.set(lastSweep, { body: "", revision: 0 });
   }
 
   /**
