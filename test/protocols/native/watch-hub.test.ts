@@ -1,6 +1,6 @@
 import type { ServerResponse } from "node:http";
 import { PassThrough, Writable } from "node:stream";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { WatchFilter } from "../../../src/protocols/native/watch/filter.ts";
 import { WatchHub } from "../../../src/protocols/native/watch/hub.ts";
 import type { MemberCore } from "../../../src/serving/core.ts";
@@ -63,6 +63,19 @@ test("a watch that opens between a change and its delivery gets the change once"
   expect(fresh()).toEqual(["1 snapshot", "2 put"]);
   expect(resumed()).toEqual(["1 put", "1 sync", "2 put"]);
   expect(late()).toEqual(["2 snapshot"]);
+});
+
+test("a watch of an unchanged service resumes without reading the changes of other services", async () => {
+  const { core, member } = aHub();
+  member.commit(register("a"));
+  member.commit(register("a", {}, "other"));
+  await delivered();
+  const eventsSince = vi.spyOn(member.registry, "eventsSince");
+  const resumed = watch(core, 1);
+  expect(eventsSince).not.toHaveBeenCalled();
+  member.commit(register("b"));
+  await delivered();
+  expect(resumed()).toEqual(["2 sync", "3 put"]);
 });
 
 test("changes of one turn of the event loop reach a stream together, in order", async () => {
