@@ -248,6 +248,17 @@ test("the first read after a long cut has the machine's own services", async () 
   expect(JSON.parse(body.toString())).toHaveLength(1);
 });
 
+test("an agent registers what a restored cluster lacks, even if none of its heartbeats has failed", async () => {
+  const { start, member, statuses } = await site();
+  const agent = await start();
+  await soon(statuses).toEqual(bothUp);
+  await agent.uplink.settled();
+  member.commit({ kind: "deregister", ...shopKey, incarnation: null });
+  member.clusterId = "c-restored";
+  expect(statuses()).toEqual(["pay-web up"]);
+  await soon(statuses).toEqual(bothUp);
+});
+
 test("only changes travel, and only the agent's own services are removed", async () => {
   const { start, statuses, ask } = await site();
   const agent = await start();

@@ -23,6 +23,7 @@ export class Heartbeat {
   #isStopped = false;
   #open = 0;
   #wasAway = false;
+  #clusterChanges = 0;
   #returnedAtMs = -Infinity;
 
   constructor(node: NodeState, requests: Requests, sync: Sync) {
@@ -46,6 +47,10 @@ export class Heartbeat {
       this.#node.dueAtMs = sentAtMs + agentTtlMs;
       this.failure = null;
       if (this.#requests.tokenRefusal !== tokenRefusal) this.#sync.compareWithin(0);
+      // No heartbeat fails if a restore falls between two of them, or if the old cluster runs until the new one has its address.
+      if (this.#requests.clusterChanges !== this.#clusterChanges)
+        this.#sync.compareWithin(compareAfterOutageMs);
+      this.#clusterChanges = this.#requests.clusterChanges;
       if (this.#wasAway && performance.now() - this.#returnedAtMs > returnsApartMs) {
         [this.#wasAway, this.#returnedAtMs] = [false, performance.now()];
         this.#sync.compareWithin(compareAfterOutageMs);

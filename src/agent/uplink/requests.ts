@@ -32,6 +32,9 @@ export class Requests {
   token = "";
   /** Why the members refuse `token`, while the key alone keeps the node. Null if they accept it. */
   tokenRefusal: string | null = null;
+  /** How often a response came from another cluster than the one before, as it does after a restore. */
+  clusterChanges = 0;
+  #clusterId: unknown;
   readonly #sender: Sender;
 
   constructor(sender: Sender) {
@@ -81,7 +84,12 @@ export class Requests {
   async #ask<Result>(request: MemberRequest): Promise<Result> {
     const response = await this.#sender.members.send({ ...request, isRepeatable: true, isBackground: true });
     const [status, text] = [response.status, response.body.toString().trim()];
-    if (status === 200) return JSON.parse(text) as Result;
+    if (status === 200) {
+      const clusterId = response.headers["rollcall-cluster"];
+      if (clusterId !== (this.#clusterId ?? clusterId)) this.clusterChanges += 1;
+      this.#clusterId = clusterId;
+      return JSON.parse(text) as Result;
+    }
     // After many wrong tokens, a member's 429 names only its limit.
     if (isForbidden(response))
       throw new Refusal(403, status === 403 ? text : "The token is unknown, or has ended.");
