@@ -14,7 +14,7 @@ export const keyspaceLimits = {
    * members send each other in one piece of at most 8 MiB.
    */
   transactionBytes: 4 * 1024 * 1024,
-  /** By one transaction. Every member is busy with them meanwhile, for about half of an election timeout. */
+  /** By one transaction. Every member is busy with them meanwhile, which must take less than an election timeout. */
   keysDeleted: 150_000,
   /** Comparisons and operations of one transaction, with all branches. */
   operationsPerTransaction: 50_000,
