@@ -8,10 +8,11 @@ import { isIP } from "node:net";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { shuffled } from "../../base/lib/shuffled.ts";
 import { scaleFor } from "../../base/lib/split-scale.ts";
+import { finish } from "../../base/lib/steps.ts";
 import { answersMax, fitting, type Query, type Records } from "../../base/net/dns-message.ts";
 import { canonicalIp } from "../../base/net/ip-address.ts";
 import { inTurns } from "../../serving/overload/long-work.ts";
-import { rankByWeight } from "../../serving/reads/ordering.ts";
+import { weighted } from "../../serving/reads/ordering.ts";
 import { versionOf } from "../../state/registry/labels.ts";
 import { effective, type Instance } from "../../state/registry/model.ts";
 import { weightedIfUp, withoutVersionsAtZero } from "../common/split-weights.ts";
@@ -155,10 +156,7 @@ async function nameServers(query: Query, domain: string, zone: Zone): Promise<Re
 }
 
 function byWeight(offers: readonly { answer: Answer; weight: number }[], random: () => number): Answer[] {
-  return offers
-    .map(({ answer, weight }) => ({ answer, rank: rankByWeight(weight, random) }))
-    .sort((left, right) => (left.rank < right.rank ? -1 : Number(left.rank > right.rank)))
-    .map(({ answer }) => answer);
+  return finish(weighted(offers, ({ weight }) => weight, random)).map(({ answer }) => answer);
 }
 
 /** HAProxy asks only us for the address of a target, and we refuse names in other domains. */

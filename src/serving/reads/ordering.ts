@@ -46,7 +46,7 @@ export function* ordered(instances: readonly Instance[], input: OrderInput): Ste
     case "random":
       return yield* sortedBy(instances, () => input.random());
     case "weighted":
-      return yield* sortedBy(instances, (instance) => rankByWeight(effective(instance).weight, input.random));
+      return yield* weighted(instances, (instance) => effective(instance).weight, input.random);
     case "roundRobin":
       return rotated(instances, input.turn());
     case "near":
@@ -59,9 +59,16 @@ export function* ordered(instances: readonly Instance[], input: OrderInput): Ste
  * / weight does the same in one step (Efraimidis and Spirakis 2006, "Weighted random sampling with a
  * reservoir"). Instances with weight 0 come last.
  */
-export function rankByWeight(weight: number, random: () => number): number {
-  // 1 - random() is in (0, 1], where the logarithm is finite.
-  return weight === 0 ? Number.POSITIVE_INFINITY : -Math.log(1 - random()) / weight;
+export function weighted<Item>(
+  items: readonly Item[],
+  weightOf: (item: Item) => number,
+  random: () => number,
+): Steps<Item[]> {
+  return sortedBy(items, (item) => {
+    const weight = weightOf(item);
+    // 1 - random() is in (0, 1], where the logarithm is finite.
+    return weight === 0 ? Number.POSITIVE_INFINITY : -Math.log(1 - random()) / weight;
+  });
 }
 
 function rotated(instances: readonly Instance[], turn: number): Instance[] {
@@ -74,11 +81,11 @@ function nearFirst(instances: readonly Instance[], { nearZone, random }: OrderIn
   return sortedBy(instances, (instance) => (zoneOf(instance.declared) === nearZone ? 0 : 1) + random());
 }
 
-/** Calls `key` once for each instance. */
-function* sortedBy(instances: readonly Instance[], key: (instance: Instance) => number): Steps<Instance[]> {
-  const ranked = yield* mapInSteps(instances, (instance) => ({ instance, rank: key(instance) }));
+/** Calls `key` once for each item. */
+function* sortedBy<Item>(items: readonly Item[], key: (item: Item) => number): Steps<Item[]> {
+  const ranked = yield* mapInSteps(items, (item) => ({ item, rank: key(item) }));
   const sorted = yield* sortInSteps(ranked, (left, right) =>
     left.rank < right.rank ? -1 : Number(left.rank > right.rank),
   );
-  return yield* mapInSteps(sorted, ({ instance }) => instance);
+  return yield* mapInSteps(sorted, ({ item }) => item);
 }
