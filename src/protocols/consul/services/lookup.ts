@@ -6,6 +6,7 @@ import type { Check } from "../../../state/registry/checks.ts";
 import { isOnlySilent } from "../../../state/registry/silence.ts";
 import { preview } from "../../../serving/input/invalid.ts";
 import { allServices, serviceResource } from "../../../serving/access/rights.ts";
+import { Conflict } from "../../../serving/writes/update.ts";
 import { filterInSteps, forEachInSteps, sortInSteps, type Steps } from "../../../base/lib/steps.ts";
 import { positionOf } from "../../../base/lib/sorted-by-name.ts";
 import { instancesNamed } from "../../common/services.ts";
@@ -97,6 +98,17 @@ async function untilChecksAreMigrated({ caller }: ConsulCall): Promise<void> {
   } catch (error) {
     if (!(error instanceof RollcallError) || error.code !== "revision_not_reached") throw error;
   }
+}
+
+/** Waits until the stored checks of the instance are migrated, so that a write can keep them. Then throws a Conflict. */
+export async function mustSeeChecksOf(call: ConsulCall, instance: Instance): Promise<void> {
+  const { view } = call.caller.core.own;
+  if (!view.untypedInstances.values().some((one) => one.instance.incarnation === instance.incarnation))
+    return;
+  await call.caller.read({ consistency: "linearizable" });
+  await untilChecksAreMigrated(call);
+  if (view.instance(instance)?.revision !== instance.revision)
+    throw new Conflict("conflict", "It was modified concurrently.");
 }
 
 /** Like `findAtAgent`, but throws `not_found` with Consul's words, after which clients register again. */

@@ -16,7 +16,7 @@ import { serviceResource } from "../../../serving/access/rights.ts";
 import { SharedWrites } from "../../../serving/writes/shared-writes.ts";
 import type { ConsulCall } from "../call.ts";
 import { factsOf, isAmbiguous, loginId, type Facts } from "../translation/facts.ts";
-import { nodeRecord, allOn } from "./lookup.ts";
+import { nodeRecord, allOn, mustSeeChecksOf } from "./lookup.ts";
 import { mustMaintainNode, mustOwnCheck, mustWriteService, reachOf } from "../access/node-rights.ts";
 import { describeMachine, type Described } from "../translation/service-definitions.ts";
 
@@ -197,6 +197,7 @@ async function put(
 ): Promise<Instance> {
   const { caller } = call;
   caller.must("write", serviceResource(key));
+  if (present !== null) await mustSeeChecksOf(call, present);
   const reach = isNode(key) ? reachOf(caller) : undefined;
   const given = new Map(changes.checks.map((check) => [check.definition.id, withReach(check, reach)]));
   const stays = (id: string): boolean => id !== serviceCheckId && !given.has(id) && !changes.isRemoved?.(id);

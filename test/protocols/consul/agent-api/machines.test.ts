@@ -156,3 +156,24 @@ test("a heartbeat waits until the leader has migrated its stored check, and an u
   expect((await read("/agent/checks")).body).toMatchObject({ beat: { Status: "passing" } });
   expect(await put("/agent/check/pass/other")).toBe(404);
 });
+
+test.each([
+  ["service", { ID: "a", Name: "web", Address: "10.0.0.1", Port: 80, Check: { CheckID: "new", TTL: "5s" } }],
+  ["check", { ID: "new", Name: "new", ServiceID: "a", TTL: "5s" }],
+])("registering a %s waits for the migration, so the stored checks stay", async (kind, given) => {
+  const { member, read, put, moveTo } = await serveConsul();
+  moveTo("10.0.0.1");
+  const checks = [{ id: "beat", name: "", notes: "", type: "ttl", ttlMs: 5_000 }];
+  const metadata = [
+    ["rollcall.consul", "{}"],
+    ["rollcall.consul.service", JSON.stringify({ id: "a", node: "10.0.0.1", checks })],
+  ] as const;
+  member.commit(register("a", { metadata }));
+  const readsBefore = member.reads;
+  const migration = migrationOf(member.registry.instance(aKey("a"))!);
+  const registered = put(`/agent/${kind}/register`, given);
+  await until(() => member.reads > readsBefore || member.registry.untypedInstances.size === 0);
+  if (member.registry.untypedInstances.size > 0) member.commit(migration);
+  expect(await registered).toBe(200);
+  expect((await read("/agent/checks")).body).toMatchObject({ beat: { Status: "passing" }, new: {} });
+});
