@@ -118,7 +118,7 @@ export interface HealthRules {
    * 86,400,000.
    */
   readonly keepDownMs: number;
-  /** Empty, except for probes from before the rule `typedChecks`: see `serving/legacy/untyped-checks.ts`. */
+  /** Empty, except for probes from before the rule `typedChecks`: see `cluster/replica/migration/`. */
   readonly checks: string;
 }
 
