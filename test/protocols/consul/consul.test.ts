@@ -129,6 +129,16 @@ test("kratos registers with a TCP check beside the TTL check, and reads its endp
   ]);
 });
 
+test("a leader whose node is deregistered keeps its id until its lease ends", async () => {
+  const { put, url, member } = await serveConsul();
+  const claim = JSON.stringify({ host: "10.0.0.7", port: 0, ttlMs: 10_000, session: "first" });
+  await fetch(`${url}/v1/services/job:leader/instances/leader`, { method: "PUT", body: claim });
+  expect(await put("/catalog/deregister", { Node: "10.0.0.7" })).toBe(200);
+  expect(member.registry.instances("default", "job:leader")).toMatchObject([
+    { declared: { status: "down" } },
+  ]);
+});
+
 test("maintenance mode outlives beats and registrations", async () => {
   const { read, put } = await serveConsul();
   const passing = { ...web, Check: { TTL: "10s", Status: "passing" } };

@@ -11,7 +11,14 @@ import {
   type Reach,
   type CheckDefinition,
 } from "../../../state/registry/checks.ts";
-import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../../state/registry/model.ts";
+import type { Deregister } from "../../../state/registry/commands.ts";
+import {
+  isElection,
+  isNode,
+  nodesPlace,
+  type Instance,
+  type InstanceKey,
+} from "../../../state/registry/model.ts";
 import { serviceResource } from "../../../serving/access/rights.ts";
 import { SharedWrites } from "../../../serving/writes/shared-writes.ts";
 import type { ConsulCall } from "../call.ts";
@@ -266,12 +273,18 @@ export async function removeAll(call: ConsulCall, instances: readonly Instance[]
   for (let start = 0; start < instances.length; start += removalsAtOnce) {
     const removals = instances
       .slice(start, start + removalsAtOnce)
-      .map((one) => caller.attempt({ kind: "deregister", ...keyOf(one), incarnation: one.incarnation }));
+      .map((one) => caller.attempt(removalOf(one)));
     await Promise.all(removals);
   }
 }
 
 const removalsAtOnce = 100;
+
+/** With its incarnation, the removal of an election's leader would count as that leader's own resignation. */
+function removalOf(instance: Instance): Deregister {
+  const incarnation = isElection(instance) ? null : instance.incarnation;
+  return { kind: "deregister", ...keyOf(instance), incarnation };
+}
 
 export function keyOf({ namespace, service, id }: InstanceKey): InstanceKey {
   return { namespace, service, id };
