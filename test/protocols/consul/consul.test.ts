@@ -156,6 +156,25 @@ test("maintenance mode outlives beats and registrations", async () => {
   expect((await read("/health/service/web?passing=1")).body).toHaveLength(1);
 });
 
+test("the end of maintenance mode leaves an operator's override", async () => {
+  const { ask, put, member } = await serveConsul();
+  await put("/agent/service/register", web);
+  const key = { namespace: "default", service: "web", id: "web-1" };
+  const override = {
+    status: "draining",
+    weight: null,
+    tags: null,
+    reason: "bad disk",
+    endsInMs: null,
+  } as const;
+  member.commit({ kind: "setOverride", ...key, override });
+  const end = () => ask("PUT", "/agent/service/maintenance/web-1?enable=false");
+  expect(await end()).toMatchObject({ status: 409, text: expect.stringContaining("override --clear") });
+  expect(member.registry.instance(key)?.override).toMatchObject({ reason: "bad disk" });
+  member.commit({ kind: "setOverride", ...key, override: null });
+  expect((await end()).status).toBe(200);
+});
+
 test("a blocking query waits for a change of its own service, and one for all services for any", async () => {
   const { read, register } = await serveConsul();
   await register("a");

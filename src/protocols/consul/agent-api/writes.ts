@@ -11,7 +11,6 @@ import { registryLimits } from "../../../state/registry/limits.ts";
 import { isNode, type Instance } from "../../../state/registry/model.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { invalidArgument, preview } from "../../../serving/input/invalid.ts";
-import { overrideStatusOf } from "../../common/services.ts";
 import { hasFlag, inNamespace, type ConsulCall } from "../call.ts";
 import { checkOf, serviceChecks } from "../translation/check-definitions.ts";
 import { checkSchema, serviceShape, type ServiceFields } from "../translation/definition-schemas.ts";
@@ -176,23 +175,24 @@ export async function setNodeMaintenance(request: ConsulCall): Promise<HttpRespo
   return done;
 }
 
-/**
- * Maintenance mode is a drain: it outlasts heartbeats and registrations, and ends with a deregistration. Before the
- * rule `lastingDrains` it was stored as an operator's override.
- */
+/** Maintenance mode is a drain: it outlasts heartbeats and registrations, and ends with a deregistration. */
 async function maintain(
   caller: Caller,
   instance: Instance,
   isEnabled: boolean,
   given: string | null,
 ): Promise<void> {
+  // Consul's clients see this override as maintenance mode.
+  if (!isEnabled && instance.override?.status === "draining")
+    throw new RollcallError(
+      "conflict",
+      "An operator has overridden this instance in Rollcall. To end that, run `rollcall override --clear`.",
+    );
   const key = keyOf(instance);
   const noReason = `Maintenance mode is enabled for this ${isNode(key) ? "node" : "service"}, but no reason was provided. This is a default message.`;
   const reason = shorten(registryLimits.reasonChars, given || noReason);
   const drain = { changes: { drained: isEnabled }, ...(isEnabled && { reason }) };
   await caller.write({ kind: "patch", ...key, ...drain, incarnation: null, ifRevision: null });
-  if (!isEnabled && caller.view.instance(key)?.override?.status === "draining")
-    await overrideStatusOf({ caller }, key, null, reason);
 }
 
 function enableIn({ query }: ConsulCall): boolean {
