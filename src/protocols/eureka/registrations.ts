@@ -53,6 +53,10 @@ function hasEurekaOverride(instance: Instance): boolean {
   return hasOverriddenStatus(instance) && instance.override?.reason === overrideReason;
 }
 
+function isKeptOutByRollcall(instance: Instance): boolean {
+  return hasOverriddenStatus(instance) && !hasEurekaOverride(instance) && instance.override?.status !== "up";
+}
+
 /** In Eureka an override never keeps an instance up that says it is not. */
 function isKeptUp({ override, declared }: Instance): boolean {
   return override?.status === "up" && declared.status !== "up";
@@ -118,6 +122,9 @@ export async function setStatus(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
   if (!mayOverride(call, key)) return reportOwnStatus(call, key);
   const present = call.caller.view.instance(key);
+  // Eureka's override ends with its instance, so it must not replace one that keeps the instance out for longer.
+  if (present !== null && isKeptOutByRollcall(present) && statusIn(call) !== "up")
+    return reportOwnStatus(call, key);
   // The override `UP` would win over the drain.
   if (
     present?.drain &&

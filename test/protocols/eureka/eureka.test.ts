@@ -404,6 +404,35 @@ test("without tokens, no request of Eureka's API replaces a status that an opera
   ]);
 });
 
+test("a deployment's OUT_OF_SERVICE does not let a restart end an override that was set in Rollcall", async () => {
+  const tokens = [
+    aToken("app", { write: ["services"] }),
+    aToken("deploy", { write: ["services"], operate: ["services"] }),
+  ];
+  const { url, member } = await serve({ gateways: await gatewayRoutes(defaultConfig()), tokens });
+  const send = async (
+    token: string,
+    method: string,
+    path: string,
+    body: string | null = null,
+  ): Promise<void> => {
+    const headers = { Authorization: `Bearer ${token}` };
+    expect((await fetch(`${url}/eureka/apps/WEB${path}`, { method, body, headers })).ok).toBe(true);
+  };
+  const start = () => send("app", "POST", "", JSON.stringify({ instance: { ...web, instanceId: "a" } }));
+  const key = { namespace: "default", service: "web", id: "a" };
+  await start();
+  const override = { status: "down", weight: null, tags: null, reason: "bad disk", endsInMs: null } as const;
+  member.commit({ kind: "setOverride", ...key, override });
+  await send("deploy", "PUT", "/a/status?value=OUT_OF_SERVICE");
+  await send("app", "DELETE", "/a");
+  await start();
+  expect(member.registry.instance(key)).toMatchObject({
+    override: { status: "down", reason: "bad disk" },
+    drain: null,
+  });
+});
+
 test("without tokens, a provider's status leaves an operator's weight as it is, with its reason and its end", async () => {
   const { url, ask, get } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
   const send = (method: string, path: string, body: string | null = null) =>
