@@ -473,17 +473,16 @@ export class Registry extends EventEmitter<RegistryEvents> {
   }
 
   /** The process is asked to stop. */
-  readonly #leave = (endsProcess = false): Promise<unknown> =>
-    this.#stop({ isWorkUnknown: !endsProcess }).done;
+  readonly #leave = (): Promise<unknown> => this.#stop().done;
 
   /** The stop that is in progress, or a new one. */
-  #stop({ isWorkUnknown = false } = {}): Stopping {
+  #stop(): Stopping {
     if (this.#stopping?.isOver === false) return this.#stopping;
     const elections = {
       idle: this.#campaigns.idle(),
       leaderships: () => [...this.#leaderships],
       jobsEnded: () => Promise.allSettled(this.#jobs.values()),
-      isWorkUnknown,
+      ofJobs: new Set(this.#jobs.keys()),
     };
     const leavers = () => this.registrations.map(({ leaver }) => leaver);
     this.#stopping = new Stopping(this.#clock, this.#options, leavers, elections, this.#drainObserver);

@@ -29,8 +29,7 @@ const echoMs = 1_000;
 /** A process that has nothing left to do ends by itself within this time, with status 0. */
 const endsByItselfMs = 100;
 
-/** `endsProcess`: nobody else handles the signal, so the process ends when everybody has left. */
-type Leave = (endsProcess?: boolean) => Promise<unknown>;
+type Leave = () => Promise<unknown>;
 
 export class Shutdown {
   readonly #source: SignalSource;
@@ -79,7 +78,7 @@ export class Shutdown {
     this.#isLeaving = true;
     const leavers = [...this.#leavers];
     this.#leavers.clear();
-    await Promise.all(leavers.map((leave) => leave(isOurs)));
+    await Promise.all(leavers.map((leave) => leave()));
     this.#isLeaving = false;
     const fatal = this.#fatal;
     if (fatal === undefined) return;

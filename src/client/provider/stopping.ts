@@ -62,15 +62,15 @@ export interface Elections {
   readonly leaderships: () => readonly Leadership[];
   /** Resolves when the jobs that `lead` runs now have ended. Never rejects. */
   readonly jobsEnded: () => Promise<unknown>;
-  /** The program handles the signal itself. Unless it joins the stop, nothing shows when its work has ended. */
-  readonly isWorkUnknown: boolean;
+  /** The leaderships of those jobs. For any other, only a program that joins the stop shows when its work has ended. */
+  readonly ofJobs: ReadonlySet<Leadership>;
 }
 
 export const noElections: Elections = {
   idle: Promise.resolve(),
   leaderships: () => [],
   jobsEnded: () => Promise.resolve(),
-  isWorkUnknown: false,
+  ofJobs: new Set(),
 };
 
 export class Stopping {
@@ -157,13 +157,16 @@ export class Stopping {
   }
 
   /** A leadership is given back only if its work has certainly ended. */
-  async #endLeaderships({ leaderships, isWorkUnknown }: Elections): Promise<void> {
-    if (this.#timetable.stopEnds.signal.aborted) for (const one of leaderships()) one.abandon();
-    else if (isWorkUnknown && !this.#hasProgramJoined) for (const one of leaderships()) one.stopRenewing();
-    else if (leaderships().length > 0) {
-      await this.#deregister([], Promise.all(leaderships().map((leadership) => leadership.close())));
-      await this.#awaitSteps();
+  async #endLeaderships({ leaderships, ofJobs }: Elections): Promise<void> {
+    const resignations: Promise<void>[] = [];
+    for (const one of leaderships()) {
+      if (this.#timetable.stopEnds.signal.aborted) one.abandon();
+      else if (this.#hasProgramJoined || ofJobs.has(one)) resignations.push(one.close());
+      else one.stopRenewing();
     }
+    if (resignations.length === 0) return;
+    await this.#deregister([], Promise.all(resignations));
+    await this.#awaitSteps();
   }
 
   /** Phases 1 to 3. */

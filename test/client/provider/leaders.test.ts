@@ -20,6 +20,27 @@ function aSite(seed: number) {
   const working = new Set<object>();
   const terms: number[] = [];
 
+  /** It has no signal handler, so it works until the client ends it. `isJob`: with `lead`, and otherwise with `elect`. */
+  const startWithoutHandler = (isJob: boolean) => {
+    const transport = new ModelNetwork(time, random, (request) => cluster.respond(request));
+    const kill = (): void => {
+      transport.fault = { kind: "outage", untilMs: Infinity };
+      working.delete(signals);
+    };
+    const signals = Object.assign(new EventEmitter(), { pid: 2, kill, exit: kill });
+    const registry = new Registry({ addresses: {} }, { clock, random, transport, signals });
+    const work = (): void => {
+      working.add(signals);
+      terms.push(time.nowMs);
+    };
+    const job = async ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
+      work();
+      await sleep(clock, 3_600_000, signal).finally(() => working.delete(signals));
+    };
+    void (isJob ? registry.lead("job", job, { ttlMs }) : registry.elect("job", { ttlMs }).then(work));
+    return { stop: () => void signals.emit("SIGTERM") };
+  };
+
   /** After SIGTERM, its leader finishes a batch. `joins`: in the step `stop`, and otherwise in a signal handler of its own. */
   const start = (joins: boolean, batchMs: number) => {
     const transport = new ModelNetwork(time, random, (request) => cluster.respond(request));
@@ -69,7 +90,7 @@ function aSite(seed: number) {
       headers: {},
       timeoutMs: 1_000,
     });
-  return { random, time, working, terms, start, pass, deregister };
+  return { random, time, working, terms, start, startWithoutHandler, pass, deregister };
 }
 
 test("while leaders stop, crash and are deregistered, there are never two, and in the end there is one", async () => {
@@ -106,6 +127,22 @@ test("the next leader begins as soon as `stop` has ended, also after several TTL
   await pass(3 * ttlMs);
   expect(terms[1]! - endOfStop).toBeGreaterThanOrEqual(0);
   expect(terms[1]! - endOfStop).toBeLessThan(1_000);
+});
+
+test.for([
+  ["a job of `lead` hands over long before its lease ends", true, 2_000],
+  ["a leader that has not let go keeps its lease", false, ttlMs + 1_000],
+] as const)("without a signal handler, %s", async ([, isJob, withinMs]) => {
+  for (let seed = 1; seed <= 10; seed += 1) {
+    const { terms, startWithoutHandler, pass } = aSite(seed);
+    const first = startWithoutHandler(isJob);
+    await pass(1_000);
+    startWithoutHandler(isJob);
+    await pass(1_000);
+    first.stop();
+    await pass(withinMs);
+    expect(terms).toHaveLength(2);
+  }
 });
 
 test("a leader that is deregistered twice is replaced when its lease ends", async () => {
