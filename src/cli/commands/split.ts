@@ -40,6 +40,7 @@ export function define(command: Command): void {
         if (list.instances.length === 0) await mustKnowService(api, namespace, service, createAdvice);
         mustHaveVersions(list, split);
       }
+      if (split.length > 0) mustKeepShares(list, split);
       const isChange = clear === true || split.length > 0;
       const { trafficSplit } = isChange
         ? (
@@ -95,11 +96,31 @@ function mustHaveVersions({ service, instances }: Json<"discovered">, split: Tra
   );
 }
 
+/**
+ * A new split replaces the stored one. A version that it leaves out would share the remainder with others, and so get
+ * calls that its present share denies it. A version that is left alone is meant to get the remainder, as in a rollback.
+ */
+function mustKeepShares(
+  { service, instances, trafficSplit = {} }: Json<"discovered">,
+  split: TrafficSplit,
+): void {
+  const others = new Set(instances.map(({ version }) => version)).difference(new Map(split));
+  const lost = Object.entries(trafficSplit).filter(([version]) => others.has(version));
+  if (lost.length === 0 || others.size === 1 || sumOf(split) === 100) return;
+  throw new CommandFailure(
+    exitCodes.conflict,
+    printableLine(
+      `Nothing was changed. ${writeName(service)} has ${lost.map((share) => share.join("=")).join(" ")}, which these shares would replace. Give ${lost.length === 1 ? "that version" : "those versions"} a share too, or end the split with --clear first.`,
+    ),
+  );
+}
+
 const help = `
-The remainder of 100% goes to all other versions. While a version has no instance that is up, its share goes to the others.
+The shares replace the whole split. The remainder of 100% goes to all other versions.
+While a version has no instance that is up, its share goes to the others.
 TARGET is what each version gets now from consumers that follow the split. The command names the recorded consumers
 that may not. ${rollcall} history SERVICE says who has changed the split.
-  ${rollcall} split payments v2=5           5% for version v2, the rest as before
+  ${rollcall} split payments v2=5           5% for version v2, the rest for the others
   ${rollcall} split payments v1=95 v2=5     and no share for any other version
   ${rollcall} split payments v3=0 --create  v3 can be deployed, and has no share yet
   ${rollcall} split payments --clear

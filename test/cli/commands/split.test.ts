@@ -146,3 +146,19 @@ test("a list of consumers that is missing or incomplete does not pass for good n
   expect(doubtsInWords(null, shares)).toEqual(["The consumers could not be read.", evenly]);
   expect(doubtsInWords({ ...listOf([]), silentMembers: ["n2"] }, shares)[0]).toContain("No response from n2");
 });
+
+test("a new split does not silently give calls to a version that it leaves out", async () => {
+  const { url } = await servedMember();
+  const run = (line: string) => rollcall(...line.split(" "), "-s", url);
+  for (const n of [1, 2, 3]) await run(`register pay a${n} --host h --port ${n} --version v${n}`);
+  await run("split pay v3=0");
+  expect(await run("split pay v2=5")).toMatchObject({
+    status: 4,
+    noted: expect.stringContaining("has v3=0"),
+  });
+  expect((await run("split pay")).printed).toContain("v3\t0%");
+  for (const shares of ["v2=5 v3=0", "v1=100", "v2=0 v3=0"])
+    expect((await run(`split pay ${shares}`)).status).toBe(0);
+  await run("deregister pay/a3");
+  expect((await run("split pay v1=0")).printed).toContain("v2\t\t1\t100%");
+});
