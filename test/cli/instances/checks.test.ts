@@ -73,6 +73,26 @@ test("settings sets, shows and removes the check of a service", async () => {
   expect(await settings("--clear-check")).not.toContain("--check");
 });
 
+test("a second --check of a service keeps the options of the first, and must repeat its headers", async () => {
+  const { url } = await servedMember();
+  const settings = (line: string) => rollcall("settings", "web", "--create", ...line.split(" "), "-s", url);
+  const header = "--check-header Authorization=secret";
+  await settings(`--check https/a --check-failures 3 --check-skip-verify --deregister-after 1h ${header}`);
+  expect(await settings("--check https/b")).toMatchObject({
+    status: 4,
+    noted: expect.stringContaining("Authorization"),
+  });
+  const { printed } = await settings(`--check https/b --check-interval 5s ${header} -o json`);
+  expect(JSON.parse(printed).settings.check).toMatchObject({
+    path: "/b",
+    intervalMs: 5_000,
+    failuresBeforeCritical: 3,
+    skipVerify: true,
+    deregisterAfterMs: 3_600_000,
+  });
+  expect((await settings("--check tcp")).printed).toMatch(/--check-interval\t5s\n[^]*--deregister-after/);
+});
+
 test("the Node client registers checks beside its heartbeats, and keeps them when it updates", async () => {
   const { url, member } = await servedMember();
   const registry = new Registry({ servers: url, deregisterOnExit: false });
