@@ -3,14 +3,17 @@
 import { InvalidArgumentError, type Command } from "commander";
 import {
   accessRights,
+  grantsOf,
   hasNamespaces,
+  parseSelector,
   parseSelectors,
   selectorRule,
   type AccessRight,
   type AccessToken,
   type Grant,
+  type GrantsJson,
 } from "../../base/lib/access-token.ts";
-import { usageFailure } from "../exit-codes.ts";
+import { CommandFailure, exitCodes, usageFailure } from "../exit-codes.ts";
 import type { GlobalOptions } from "../global-options.ts";
 
 type Selected = Omit<Grant, "right">;
@@ -70,6 +73,25 @@ export function allowedBy(command: Command): Omit<AccessToken, "name" | "sha256"
       `The namespace ${namespace} limits none of these grants. Only services and configurations have namespaces. Limit keys by a prefix, as in keys:${namespace}/.`,
     );
   return { rights, namespace: null, servicePrefix, grants };
+}
+
+/**
+ * Throws a CommandFailure if new grants name no namespace, and so would lift the limit of a present one. Their author has
+ * probably forgotten `--namespace`.
+ */
+export function mustKeepNamespace(present: GrantsJson, next: Omit<AccessToken, "name" | "sha256">): void {
+  if ([next, ...(next.grants ?? [])].some(({ namespace }) => namespace !== null)) return;
+  for (const { right, on } of grantsOf(next)) {
+    const before = (present[right] ?? [])
+      .flatMap((text) => parseSelector(text) ?? [])
+      .filter((one) => one.on === on);
+    if (before.length === 0 || before.some(({ namespace }) => namespace === null)) continue;
+    const limit = before[0]!.namespace!;
+    throw new CommandFailure(
+      exitCodes.conflict,
+      `Nothing was changed. The right to ${right} ${on} is limited to the namespace ${limit}, and the new grants name no namespace. To keep the limit, add --namespace ${limit}. To lift it, add --read ${limit}/${on} beside the wider grants.`,
+    );
+  }
 }
 
 /** ROLLCALL_NAMESPACE does not count: it is set for other commands. */

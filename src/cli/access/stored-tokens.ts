@@ -7,6 +7,7 @@ import type { Api } from "../requests/api.ts";
 import type { Context } from "../context.ts";
 import { note } from "../output/output.ts";
 import { allPages } from "../requests/registry.ts";
+import { mustKeepNamespace } from "./grant-options.ts";
 import { newToken } from "./token-file.ts";
 
 export type Allowed = Omit<AccessToken, "name" | "sha256">;
@@ -62,6 +63,12 @@ export async function changeStored(
     readonly endPrevious?: true | undefined;
   },
 ): Promise<void> {
+  if (allowed !== undefined) {
+    const present = (await allTokens(context.api)).find(
+      (one) => one.name === name && one.source === "cluster",
+    );
+    mustKeepNamespace(present?.grants ?? {}, allowed);
+  }
   const body = { grants: allowed && grantsJson(grantsOf(allowed)), ...others };
   const changed = await context.api.write<TokenJson>("PATCH", pathOf(name), body);
   context.printDone(`The token ${name} was changed. ${inWords(changed)}`, changed, [name]);

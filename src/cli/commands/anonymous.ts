@@ -5,7 +5,7 @@ import { grantsJson, grantsOf } from "../../base/lib/access-token.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { isNetwork, networkRule } from "../../base/net/networks.ts";
 import { contextOf } from "../context.ts";
-import { addGrantOptions, allowedBy } from "../access/grant-options.ts";
+import { addGrantOptions, allowedBy, mustKeepNamespace } from "../access/grant-options.ts";
 
 type Stored = Json<"anonymousGrants">;
 
@@ -28,8 +28,10 @@ export function define(anonymous: Command): void {
       networksIn,
     )
     .action(async ({ networks }: { readonly networks?: readonly string[] }) => {
-      const grants = grantsJson(grantsOf(allowedBy(set)));
-      print(set, await contextOf(set).api.write<Stored>("PUT", path, { grants, networks }));
+      const allowed = allowedBy(set);
+      const { api } = contextOf(set);
+      mustKeepNamespace((await api.get<Stored>(path)).grants, allowed);
+      print(set, await api.write<Stored>("PUT", path, { grants: grantsJson(grantsOf(allowed)), networks }));
     });
 
   const close = anonymous
