@@ -361,3 +361,12 @@ test("a member logs at most 100 refusals in 10 seconds", () => {
   refuse(0);
   expect(info).toHaveBeenLastCalledWith(expect.objectContaining({ omitted: 11 }), "audit: refused");
 });
+
+test("a quota keeps the limit that a request does not name, and null removes it", async () => {
+  const { as } = await secured();
+  const set = async (body: object) => (await as("admin", "PUT", "/v1/quotas/token/shop", body)).json;
+  await set({ instances: 5, bytes: 1_000 });
+  expect(await set({ instances: 6 })).toMatchObject({ instances: 6, bytes: 1_000 });
+  expect(await set({ instances: null })).toMatchObject({ instances: null, bytes: 1_000 });
+  expect((await set({ bytes: null })).detail).toContain("DELETE removes a quota");
+});

@@ -7,21 +7,21 @@ import { compareText } from "../../../base/lib/names.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { invalidArgument } from "../../../serving/input/invalid.ts";
 import { counter, name, oneOf, strict } from "../../../serving/input/schema-parts.ts";
 import { policies } from "../../../serving/policy.ts";
 import { scopes } from "../../../state/common/usage.ts";
 
 const quotaLimits = strict({
-  instances: counter.nullable().optional().describe("The most instances. Null or absent: no limit."),
+  instances: counter
+    .nullable()
+    .optional()
+    .describe("The most instances. Null: no limit. If it is absent, the stored limit stays."),
   bytes: counter
     .nullable()
     .optional()
     .describe("The most bytes of instances, keys and configurations together."),
-})
-  .refine(({ instances = null, bytes = null }) => instances !== null || bytes !== null, {
-    error: "must have instances or bytes. DELETE removes a quota",
-  })
-  .meta({ id: "QuotaLimits" });
+}).meta({ id: "QuotaLimits" });
 
 const path = "/v1/quotas/{scope}/{name}";
 const params = { scope: oneOf(scopes), name: name.or(z.literal(anonymousName)) };
@@ -54,7 +54,15 @@ export const putQuota: Endpoint = write({
   responses: [{ status: 200, description: "The quota.", schema: quota }],
   errors: ["storage_full"],
   handle: async (call) => {
-    const { instances = null, bytes = null } = call.body;
+    const { caller, params: given } = call;
+    if (call.body.instances === undefined || call.body.bytes === undefined)
+      await caller.read({ consistency: "linearizable", waitMs: call.options.timeoutMs });
+    const stored = caller.view.quotas().find((one) => one.scope === given.scope && one.name === given.name);
+    const { instances = stored?.instances ?? null, bytes = stored?.bytes ?? null } = call.body;
+    if (instances === null && bytes === null)
+      throw invalidArgument([
+        { pointer: "", detail: "must have instances or bytes. DELETE removes a quota" },
+      ]);
     const set = { ...call.params, instances, bytes };
     await call.write({ kind: "setQuota", ...set });
     const used = call.caller.view.usage.of(set.scope, set.name);
