@@ -797,3 +797,19 @@ test("the namespace `default` is refused, because it would be the same as `publi
     expect(await ask("POST", path)).toMatchObject({ status: 400, text: expect.stringContaining("public") });
   expect((await ask("GET", configuration)).text).toBe("one");
 });
+
+test("a namespace under the wrong parameter is refused, and does not reach `public`", async () => {
+  const { ask } = await serveHttp();
+  const configuration = "cs/configs?dataId=db&group=G";
+  expect((await ask("POST", `${configuration}&content=one&namespaceId=public`)).text).toBe("true");
+  expect((await ask("POST", `${configuration}&content=two&tenant=blue&namespaceId=blue`)).text).toBe("true");
+  for (const path of [
+    `${configuration}&content=two&namespaceId=blue`,
+    "ns/instance?serviceName=web&ip=10.0.0.1&port=1&tenant=blue",
+  ])
+    expect(await ask("POST", path)).toMatchObject({
+      status: 400,
+      text: expect.stringContaining("not known"),
+    });
+  expect((await ask("GET", configuration)).text).toBe("one");
+});

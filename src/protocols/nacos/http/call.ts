@@ -17,7 +17,7 @@ import type { Policy } from "../../../serving/policy.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { archiveBytesMax } from "../configurations/fields.ts";
 import { placeOf, registryPlace, type Place } from "../names.ts";
-import { MissingParameter, Parameters } from "./parameters.ts";
+import { invalidParameter, MissingParameter, Parameters } from "./parameters.ts";
 
 export interface NacosCall extends HttpCall {
   readonly parameters: Parameters;
@@ -61,10 +61,22 @@ function hasAnonymousGrants({ core, request }: Caller): boolean {
   return !core.withoutSecret(request).rights.isEmpty;
 }
 
+/**
+ * The namespace id in the parameter `name`. Nacos has two names for it, and ignores the wrong one. That would change the
+ * data of `public`, so it throws `invalid_argument`.
+ */
+export function namespaceIdIn(parameters: Parameters, name: "tenant" | "namespaceId"): string {
+  const other = name === "tenant" ? "namespaceId" : "tenant";
+  const id = parameters.text(name);
+  if (id === "" && !["", "public"].includes(parameters.text(other)))
+    throw invalidParameter(other, `is not known here: name the namespace in "${name}"`);
+  return id;
+}
+
 /** The service that a request names. Throws `forbidden` unless the token may read it, or for a write, change it. */
 export function placeIn({ parameters, caller, exchange }: NacosCall): Place {
   const name = parameters.required("serviceName");
-  const place = placeOf(caller, parameters.text("namespaceId"), name, parameters.text("groupName"));
+  const place = placeOf(caller, namespaceIdIn(parameters, "namespaceId"), name, parameters.text("groupName"));
   caller.must(exchange.isRead ? "read" : "write", serviceResource(registryPlace(place)));
   return place;
 }

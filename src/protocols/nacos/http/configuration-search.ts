@@ -161,7 +161,7 @@ export async function importZip(call: NacosCall): Promise<HttpResponse> {
     throw invalidParameter("file", "is required: upload the ZIP as multipart/form-data");
   const namespace = readNamespace(
     call.caller,
-    call.api === 1 ? parameters.text("namespace", "tenant") : tenantIn(call),
+    (call.api === 1 && parameters.text("namespace")) || tenantIn(call),
   );
   const { configurations, unrecognized } = await readArchive(call.caller, parameters.file, namespace);
   const failData: object[] = [];

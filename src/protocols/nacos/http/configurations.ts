@@ -4,13 +4,13 @@ import type { ConfigurationName } from "../../../state/keyspace/configuration-ke
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { readName, readPublication } from "../configurations/fields.ts";
 import { always, findConfiguration, ifCasMd5, publish, remove } from "../configurations/configurations.ts";
-import { absent, consoleSuccess, failure, success, type NacosCall } from "./call.ts";
+import { absent, consoleSuccess, failure, namespaceIdIn, success, type NacosCall } from "./call.ts";
 import { namespaceIdOf, tenantOf } from "../names.ts";
 import { invalidParameter } from "./parameters.ts";
 
 /** Version 1 calls it `tenant`, and later versions `namespaceId`. */
 export function tenantIn({ parameters, api }: NacosCall): string {
-  return api === 1 ? parameters.text("tenant") : parameters.text("namespaceId", "tenant");
+  return api === 1 ? namespaceIdIn(parameters, "tenant") : parameters.text("namespaceId", "tenant");
 }
 
 export function nameIn(call: NacosCall): ConfigurationName {
