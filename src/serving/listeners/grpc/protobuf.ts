@@ -209,9 +209,9 @@ export const unsignedId: Kind<bigint> = { ...id, toJson: (value) => String(BigIn
 
 function wholeNumber(json: unknown): bigint {
   if (typeof json !== "number" && typeof json !== "string") throw new Error("not a number");
-  // The length is checked first, because BigInt takes seconds for millions of digits.
+  // BigInt would read "" as 0, and take seconds for millions of digits.
   const digits = typeof json === "string" ? json.replace(/(?<=\d)\.0+$/, "") : json;
-  const value = String(digits).length <= 20 ? BigInt(digits) : null;
+  const value = /^[-+]?\d{1,20}$/.test(String(digits)) ? BigInt(digits) : null;
   if (value === null || value < -(2n ** 63n) || value >= 2n ** 64n) throw new Error("not a 64-bit integer");
   return value;
 }

@@ -143,3 +143,8 @@ test("a unary call takes damaged frames only if a stream would find exactly one 
     expect(read).toEqual(isOne ? Buffer.from(first, "hex") : "refused");
   });
 });
+
+test.for(["", " ", "0x10", "abc", 1.5])("%j is not read as a revision", (revision) => {
+  const compare = { key: "aw==", target: "MOD", mod_revision: revision };
+  expect(() => txnRequest.fromJson({ compare: [compare] })).toThrow("not a 64-bit integer");
+});
