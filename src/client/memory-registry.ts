@@ -9,6 +9,7 @@ import { randomUUID } from "node:crypto";
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { instancePath, servicePath } from "./cluster/paths.ts";
+import { RegistryError } from "./errors.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "./lib/timers.ts";
 import type { MemberRequest, MemberResponse, StreamResponse, Transport } from "./cluster/transport.ts";
 import type { DeclarationChange, Instance, WatchEvent } from "./types.ts";
@@ -54,9 +55,9 @@ export class MemoryRegistry implements Transport {
       for (const url of [urls].flat()) {
         const { hostname, port, protocol, host, pathname } = new URL(url);
         if (pathname !== "/")
-          process.emitWarning(
-            `The address of ${service} has the path ${pathname}, which is ignored. Put it in front of the path of each call`,
-            { code: "ROLLCALL_PATH_IGNORED" },
+          throw new RegistryError(
+            "invalid_argument",
+            `The address of ${service} has the path ${pathname}. Leave it out, and put it in front of the path of each call`,
           );
         const scheme = protocol.slice(0, -1);
         const declaration = { host: hostname, port: Number(port) || (scheme === "https" ? 443 : 80), scheme };

@@ -1,7 +1,7 @@
 // Calls to instances: what is repeated, where, for how long, and what the caller is told.
 
 import { Readable } from "node:stream";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { Registry, type RegistryOptions } from "../../../src/client/registry.ts";
 import type { Attempt } from "../../../src/client/calls/attempt.ts";
 import type { ServiceRequestInit } from "../../../src/client/calls/fetch-request.ts";
@@ -183,12 +183,9 @@ test("idempotent can be set for all calls of a service, and a call overrides it"
   expect(one.seen).toEqual([...Array<string>(4).fill("POST /all"), "POST /own"]);
 });
 
-test("the path of a fixed address gets a warning, and a slash does not", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  await new Registry({ addresses: { a: ["http://h:1", "http://h:2/"], b: "http://h/v2" } }).close();
-  expect(warn.mock.calls).toEqual([
-    [expect.stringContaining("b has the path /v2"), { code: "ROLLCALL_PATH_IGNORED" }],
-  ]);
+test("the path of a fixed address is refused, and a slash is not", async () => {
+  await new Registry({ addresses: { a: ["http://h:1", "http://h:2/"] } }).close();
+  expect(() => new Registry({ addresses: { b: "http://h/v2" } })).toThrow("b has the path /v2");
 });
 
 test("a write is not called unapplied when only its last attempt reached nobody", async () => {
