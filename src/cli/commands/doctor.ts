@@ -207,7 +207,7 @@ function explained({ code, problem, advice }: Verdict, consoleUrl: string | unde
 
 const help = `
 The worst problem comes first, each with a link to the manual. The exit status is 1 if there is a problem.
-Remarks follow on differences between members that may be deliberate: token files, gateways, and voters on one host.
+Remarks follow on differences between members that may be deliberate: gateways, and voters on one host.
 Notes follow on learners, on members that are out of reach from here, on the busiest clients, on consumers that may not
 follow a traffic split, and on clients without a token or without TLS. Neither changes the exit status.
 With --timeout, each member gets that long to respond.`;
