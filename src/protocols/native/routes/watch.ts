@@ -18,6 +18,7 @@ import { serviceName, text } from "../../../serving/input/schema-parts.ts";
 import { serviceResource } from "../../../serving/access/rights.ts";
 import { coveredBy } from "../watch/filter.ts";
 import { WatchHub } from "../watch/hub.ts";
+import { PastEvents } from "../watch/past-events.ts";
 import { mediaTypes, type WatchFormat } from "../watch/frames.ts";
 import { WatchedNames } from "../../../serving/follow/watched-names.ts";
 
@@ -72,8 +73,9 @@ export const watchServices: Endpoint = watch({
     subscription.onEnd(() => watched.giveBack(subscription.holder, names));
     // The client may come from a member that was further ahead. It must not get anything older than it has.
     await caller.read({ minRevision: afterRevision, waitMs: core.limits.watch.behindWaitMs });
-    // The view refuses these queries if the snapshot would have a false absence.
-    if (afterRevision === null) {
+    if (afterRevision !== null) await core.shared(PastEvents).prepare(filter, afterRevision);
+    else {
+      // The view refuses these queries if the snapshot would have a false absence.
       for (const service of filter.services) caller.view.service(namespace, service);
       for (const prefix of names.length === 0 ? [""] : filter.prefixes)
         caller.view.services(namespace, { prefix, after: null, limit: 1 });

@@ -34,6 +34,17 @@ export function isOpenEnded(filter: WatchFilter): boolean {
   return filter.prefixes.length > 0 || filter.services.length === 0;
 }
 
+export function matches(
+  { namespace, services, prefixes }: WatchFilter,
+  one: { readonly namespace: string; readonly service: string },
+): boolean {
+  const isWhole = services.length + prefixes.length === 0;
+  return (
+    one.namespace === namespace &&
+    (isWhole || services.includes(one.service) || prefixes.some((prefix) => one.service.startsWith(prefix)))
+  );
+}
+
 export function selectionOf({ namespace, services, prefixes }: WatchFilter): Selection<ServiceEvent> {
   return selectServices([
     ...services.map((service) => ({ namespace, service })),

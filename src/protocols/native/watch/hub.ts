@@ -6,9 +6,10 @@
 import type { ServerResponse } from "node:http";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ServiceEvent } from "../../../state/registry/commands.ts";
-import { isOpenEnded, selectionOf, type WatchFilter } from "./filter.ts";
+import { selectionOf, type WatchFilter } from "./filter.ts";
 import { goawayFrame, RecentFrames, syncFrame, syncFrames, type WatchFormat } from "./frames.ts";
 import { LoadReader } from "./loads.ts";
+import { PastEvents } from "./past-events.ts";
 import { Snapshot } from "./snapshot.ts";
 import { WatchStream, type Delivery, type StreamSource } from "./stream.ts";
 import type { Caller, Core, Subscription } from "../../../serving/contract.ts";
@@ -146,20 +147,12 @@ export class WatchHub {
     const { filter, selection, format } = audience;
     return {
       snapshot: () => this.#snapshotOf(audience),
-      eventsSince: (revision) =>
-        this.#isUnchanged(filter, revision) ? [] : this.#own.view.eventsSince(revision),
+      eventsSince: (revision) => this.#core.shared(PastEvents).since(filter, revision),
       encode: (event) => {
         const [selected] = selection.changesIn(event, this.#own.view, []);
         return selected === undefined ? null : this.#frames.of(selected).in(format);
       },
     };
-  }
-
-  /** Most watches that resume have missed nothing. For named services, that is known without reading the events. */
-  #isUnchanged(filter: WatchFilter, since: number): boolean {
-    const { view } = this.#own;
-    if (isOpenEnded(filter) || since < view.compactedRevision) return false;
-    return filter.services.every((name) => view.service(filter.namespace, name).revision <= since);
   }
 
   #snapshotOf(audience: Audience): Snapshot {
