@@ -5,12 +5,14 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { finish } from "../../src/base/lib/steps.ts";
-import { CurrentOverview } from "../../src/protocols/consul/catalog/overview.ts";
+import { CurrentOverview, Overview } from "../../src/protocols/consul/catalog/overview.ts";
 import { serversEveryMs } from "../../src/protocols/consul/members/server-list.ts";
-import { factsOf } from "../../src/protocols/consul/translation/facts.ts";
+import { factsOf, isOfConsul } from "../../src/protocols/consul/translation/facts.ts";
 import { describesNode } from "../../src/protocols/consul/translation/instances.ts";
+import { Cursor } from "../../src/serving/follow/cursor.ts";
 import type { Following } from "../../src/serving/follow/selection.ts";
 import { Machine } from "../../src/state/machine/machine.ts";
+import type { Instance } from "../../src/state/registry/model.ts";
 import { serveConsul, type Consul } from "../protocols/consul/serve-consul.ts";
 import { serveHttp } from "../protocols/nacos/serve-nacos.ts";
 import { seededRandom } from "../support/random.ts";
@@ -146,6 +148,62 @@ test.for([3, 10])(
   },
 );
 
+test("a change of a node wakes only the queries for the services on it, however many others wait", async () => {
+  const looks = [];
+  for (const count of [3, 30]) {
+    const { member, put, read, ask } = await serveConsul();
+    const onNode = (i: number, more: object = {}) =>
+      put("/catalog/register", { Node: `n${i}`, Address: "10.0.0.1", ...more });
+    const follow = vi.spyOn(Cursor.prototype, "follow");
+    const answers = [];
+    for (let i = 0; i < count; i += 1) {
+      await onNode(i, { Service: { Service: `s${i}`, Port: 80 } });
+      const { index } = await read(`/health/service/s${i}`);
+      follow.mockClear();
+      // The end of the test closes the connection.
+      answers.push(ask("GET", `/health/service/s${i}?index=${index}&wait=10m`).catch(() => {}));
+      await expect.poll(() => follow.mock.calls.length, { interval: 1 }).toBeGreaterThan(0);
+    }
+    const looked = vi.spyOn(member.registry, "spellings");
+    await onNode(0, { NodeMeta: { rack: "7" } });
+    await answers[0];
+    await member.awaitWatches(member.registry.revision, 60_000);
+    looks.push(looked.mock.calls.length);
+  }
+  expect(looks[1], "a node has woken the queries for other services").toBe(looks[0]);
+});
+
+test("the lists of an agent wake only for a change on its machine", async () => {
+  const consul = await filled(sizes[0]!);
+  const { wokenBy } = waitersAt(consul);
+  const paths = ["/agent/services", "/agent/checks"];
+  expect(await wokenBy(paths, () => consul.member.commit(onItsOwnNode(1)))).toEqual([]);
+  expect(await wokenBy(paths, () => consul.put("/agent/service/register", { Name: "own" }))).toEqual(paths);
+});
+
+test("Consul's list of nodes is encoded again only when a node has changed", async () => {
+  const { member, put, read } = await serveConsul();
+  const registered = (build: string, more: object = {}) =>
+    put("/catalog/register", {
+      Node: "a",
+      Address: "10.0.0.1",
+      Service: { Service: "web", Meta: { build } },
+      ...more,
+    });
+  await registered("1");
+  const { body } = await read("/catalog/nodes");
+  const describers = vi.spyOn(Overview.prototype, "describers");
+  await registered("2");
+  expect((await read("/catalog/nodes")).body).toEqual(body);
+  expect(describers).not.toHaveBeenCalled();
+  await registered("2", { NodeMeta: { rack: "7" } });
+  expect((await read("/catalog/nodes")).body).toContainEqual(
+    expect.objectContaining({ Meta: { rack: "7" } }),
+  );
+  member.commit(onItsOwnNode(1));
+  expect((await read("/catalog/nodes")).body).toContainEqual(expect.objectContaining({ Node: "10.0.1.1" }));
+});
+
 test.for([1, 2, 3])(
   "after random commands and a snapshot, Consul's indexes equal a scan, and no query misses a change: seed %i (long)",
   async (seed) => {
@@ -194,6 +252,10 @@ test.for([1, 2, 3])(
         expect((await read(`/health/state/${state}`)).body).toEqual(
           all.filter(({ Status }) => Status === state),
         );
+      // A new filter finds no cached text.
+      expect((await read("/catalog/nodes")).body).toEqual(
+        (await read(`/catalog/nodes?filter=Node!="${random()}"`)).body,
+      );
       expect((await read("/catalog/services")).body).toEqual(
         (await read('/catalog/services?filter=ServiceName!="none"')).body,
       );
@@ -204,7 +266,9 @@ test.for([1, 2, 3])(
         .values()
         .map((onNode) => onNode.reduce((other, one) => (describesNode(one, other) ? one : other)));
       const described = finish(consul.core.shared(CurrentOverview).now().describers("default"));
-      expect(new Set(described)).toEqual(new Set(best));
+      // Consul's own services all describe their node alike.
+      const shown = (one: Instance) => (isOfConsul(one) ? factsOf(one).node : one);
+      expect(new Set(described.map(shown))).toEqual(new Set(best.map(shown)));
     };
     for (let step = 0; step < 80; step += 1) {
       await wokenBy(paths, change);

@@ -35,6 +35,13 @@ export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>
     unitTest: { file: "guarantees/cost-of-services", only: "wakes", error: /has woken other waiters/ },
   },
   {
+    name: "a change of any node wakes the queries for all services",
+    file: "protocols/consul/blocking.ts",
+    find: `return [...names, ...spellings`,
+    replace: `return [nodesPlace, ...names, ...spellings`,
+    unitTest: { file: "guarantees/cost-of-services", only: "of a node", error: /has woken the queries/ },
+  },
+  {
     name: "a rare exception turns off the fast count of keys",
     file: "state/keyspace/keyspace.ts",
     find: `else if (except === undefined && range.end`,

@@ -9,7 +9,8 @@ import { joinNames } from "../../base/lib/names.ts";
 import { json, type HttpResponse, type ResponseHeaders } from "../../serving/listeners/http/response.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-lists.ts";
 import { waitFor, type Changing } from "../../serving/follow/wait.ts";
-import { nodesPlace } from "../../state/registry/model.ts";
+import { anyInstance, type Selection } from "../../serving/follow/selection.ts";
+import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { timeouts } from "../../serving/limits.ts";
 import { instancesNamed } from "../common/services.ts";
@@ -35,7 +36,10 @@ const catchUpMs = 1_000;
 const gatherMs = 250;
 
 /** The parameters that change what a list has. */
-const listParameters = ["passing", "tag", "node-meta", "filter", "peer", "near", "stored-weights"];
+export function parametersOfList({ query }: ConsulCall): readonly (readonly string[])[] {
+  const names = ["passing", "tag", "node-meta", "filter", "peer", "near", "stored-weights"];
+  return names.map((name) => query.getAll(name));
+}
 
 /** Reads the services in its first step. Through this call it finds the nodes as they were then. */
 export type MakeList = (call: ConsulCall, piece: Piece) => LongText;
@@ -48,26 +52,70 @@ export async function respondForService(
 ): Promise<HttpResponse> {
   const { namespace, caller } = call;
   const revision = (): number => serviceRevision(call, service);
-  if (seenRevision(call) !== null) {
-    const names = new Set([service, ...caller.view.spellings(namespace, service)]);
-    const awaited = [...names].map((name) => ({ namespace, service: name }));
-    await waitForChange(call, [...awaited, nodesPlace], revision);
-  }
+  const awaited = (): Changing[] => {
+    const spellings = caller.view.spellings(namespace, service);
+    const names = [...new Set([service, ...spellings])].map((name) => ({ namespace, service: name }));
+    return [...names, ...spellings.map((name) => nodesOf(call, name))];
+  };
+  await waitForChange(call, awaited, revision);
   return encoded(call, revision, call.query.has("near") ? call.machine : "", make);
 }
 
+/** By the instances of a service, which are the same array until the service changes. */
+const nodeSelections = new WeakMap<readonly Instance[], Selection<null>>();
+
+/** The changes of the nodes that the service is on now. */
+function nodesOf({ caller: { view }, namespace }: ConsulCall, service: string): Selection<null> {
+  const instances = view.instances(namespace, service);
+  return nodeSelections.getOrInsertComputed(instances, () => {
+    const id = joinNames(namespace, service, String(view.service(namespace, service).revision));
+    return anyInstance(
+      id,
+      nodesPlace,
+      instances.map((instance) => factsOf(instance).node),
+    );
+  });
+}
+
 /** Responds with what `make` says about all services or nodes. Give `machine` if that differs between machines. */
-export async function respondForAll(call: ConsulCall, make: MakeList, machine = ""): Promise<HttpResponse> {
+export async function respondForAll(
+  call: ConsulCall,
+  make: MakeList,
+  machine = "",
+  changes?: Changes,
+): Promise<HttpResponse> {
   const revision = (): number => call.directory.servicesRevision;
-  const awaited = [{ namespace: call.namespace, service: "" }, nodesPlace];
-  if (await waitForChange(call, awaited, revision)) await setTimeout(gatherMs);
+  const isNarrow = changes !== undefined && seenRevision(call) !== null;
+  if (isNarrow) await call.caller.core.shared(CurrentOverview).catchUp();
+  const awaitedRevision =
+    isNarrow && revision() === seenRevision(call) ? narrowed(call, revision, changes) : revision;
+  if (await waitForChange(call, () => anyChange(call), awaitedRevision)) await setTimeout(gatherMs);
   return encoded(call, revision, machine, make);
+}
+
+/** Numbers of the overview. A list stays the same while they do. */
+type Changes = (overview: Overview) => readonly number[];
+
+/**
+ * All members must agree on an index, so every service raises it. But as in Consul, not every service ends a wait. This
+ * revision stays at its present value until one of `changes` differs.
+ */
+function narrowed({ caller }: ConsulCall, present: () => number, changes: Changes): () => number {
+  const overview = caller.core.shared(CurrentOverview);
+  const [first, atFirst] = [overview.now(), present()];
+  const before = changes(first);
+  // After a snapshot the wait ends, so that the overview is built again in turns.
+  const isSame = (): boolean =>
+    !overview.hasMissedEvents &&
+    overview.now() === first &&
+    changes(first).every((change, i) => change === before[i]);
+  return () => (isSame() ? atFirst : present());
 }
 
 /** What a list depends on, beside the members. Without either, that is every service. */
 interface Sources {
   readonly service?: string;
-  /** Numbers of the overview. The list stays the same while they do. */
+  /** See `Changes`. */
   readonly changes?: (overview: Overview, servers: readonly Server[]) => readonly number[];
 }
 
@@ -98,18 +146,11 @@ export async function respondWithServers(
   const overview = call.caller.core.shared(CurrentOverview);
   if (changes !== undefined && seen !== null) await overview.catchUp();
   await lists.refresh();
-  // All members must agree on an index, so every service raises it. But as in Consul, not every service ends a wait.
   if (changes !== undefined && seen !== null && revision() === seen) {
-    const [first, atFirst, { servers }] = [overview.now(), present(), lists.latest];
-    const before = changes(first, servers);
-    // After a snapshot the wait ends, so that the overview is built again in turns.
-    const isSame = (): boolean =>
-      !overview.hasMissedEvents &&
-      overview.now() === first &&
-      changes(first, servers).every((change, i) => change === before[i]);
-    ofServices = () => (isSame() ? atFirst : present());
+    const { servers } = lists.latest;
+    ofServices = narrowed(call, present, (now) => changes(now, servers));
   }
-  const awaited = [{ namespace: call.namespace, service }, nodesPlace];
+  const awaited = (): Changing[] => [{ namespace: call.namespace, service }, nodesPlace];
   if (await waitForChange(call, awaited, revision, serversEveryMs)) await setTimeout(gatherMs);
   ofServices = present;
   if (changes !== undefined && seen !== null) await overview.catchUp();
@@ -139,9 +180,9 @@ async function encoded(
   machine: string,
   make: MakeList,
 ): Promise<HttpResponse> {
-  const { exchange, query, namespace } = call;
+  const { exchange, namespace } = call;
   const [path] = exchange.request.url?.split("?", 1) ?? [];
-  const parameters = listParameters.map((name) => query.getAll(name));
+  const parameters = parametersOfList(call);
   const key = JSON.stringify(["consul", path, call.names, call.datacenter, namespace, parameters, machine]);
   const list = await encodedOnce(call, {
     query: key,
@@ -213,17 +254,24 @@ export function seenRevision({ query }: Pick<ConsulCall, "query">): number | nul
   return Number(index) === 0 ? null : fromIndex(Number(index));
 }
 
-/** Waits while `revision` is the one that the client has seen. Resolves with whether it had to wait. */
+function anyChange({ namespace }: ConsulCall): Changing[] {
+  return [{ namespace, service: "" }, nodesPlace];
+}
+
+/**
+ * Waits while `revision` is the one that the client has seen. Resolves with whether it had to wait. `awaited` is called
+ * when this member has caught up with the client.
+ */
 async function waitForChange(
   call: ConsulCall,
-  awaited: readonly Changing[],
+  awaited: () => readonly Changing[],
   revision: () => number,
   lookEveryMs?: number,
 ): Promise<boolean> {
   const seen = seenRevision(call);
-  if (seen === null || !(await catchesUp(call, awaited, () => revision() >= seen))) return false;
+  if (seen === null || !(await catchesUp(call, anyChange(call), () => revision() >= seen))) return false;
   if (revision() !== seen) return false;
-  await waitUntil(call, awaited, () => revision() !== seen, lookEveryMs);
+  await waitUntil(call, awaited(), () => revision() !== seen, lookEveryMs);
   return true;
 }
 

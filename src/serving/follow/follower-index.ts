@@ -4,7 +4,7 @@ import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { KeyChange } from "../../state/keyspace/model.ts";
 import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
 import type { MachineView } from "../../state/machine/view.ts";
-import { serviceOf, servicePath, type Selection } from "./selection.ts";
+import { eventPath, type Selection } from "./selection.ts";
 
 /** The followers with the same selection. Most followers share theirs with others. */
 export interface Group<Follower> {
@@ -50,7 +50,7 @@ export class FollowerIndex<Follower extends { readonly selection: Selection<unkn
    */
   *near(event: RegistryEvent, view: MachineView): Steps<Iterable<readonly [Group<Follower>, RegistryEvent]>> {
     if (isOfService(event)) {
-      const groups = this.#byService.collect(servicePath(serviceOf(event)));
+      const groups = this.#byService.collect(eventPath(event));
       // A drain takes the keys that announce the instance out of lists.
       if (event.type === "put")
         for (const name of view.keyNamesOf(event.instance)) this.#byKey.collect(name, groups);

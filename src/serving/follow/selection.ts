@@ -11,7 +11,7 @@ import { serviceResource, type Rights } from "../access/rights.ts";
 export interface Selection<Change> {
   /** Selections with the same id share the work of finding their changes, and get the same array. */
   readonly id: string;
-  /** Only changes of keys and services with these prefixes reach `changesIn`. Services are named by `servicePath`. */
+  /** Only changes of keys and services with these prefixes reach `changesIn`. Services are named by `eventPath`. */
   readonly keyPrefixes: readonly string[];
   readonly servicePrefixes: readonly string[];
   /** The follower counts as a consumer of these, and its token must cover the named ones. */
@@ -60,6 +60,16 @@ export function serviceOf(event: ServiceEvent): { readonly namespace: string; re
   return event.type === "put" ? event.instance : event;
 }
 
+/** The path of the event's service, and then that of its instance. */
+export function eventPath(event: ServiceEvent): string {
+  const id = event.type === "put" ? event.instance.id : event.type === "delete" ? event.id : "";
+  return instancePath(servicePath(serviceOf(event)), id);
+}
+
+function instancePath(ofService: string, id: string): string {
+  return `${ofService}${id}\n`;
+}
+
 /** The events of these services, or without a list, of all services in all namespaces. */
 export function selectServices(consumed?: readonly Consumed[]): Selection<ServiceEvent> {
   const paths = new Set(consumed?.map(servicePath) ?? [""]);
@@ -77,6 +87,25 @@ export function selectServices(consumed?: readonly Consumed[]): Selection<Servic
       const visible = events.filter((event) => rights.sees(serviceResource(serviceOf(event))));
       return visible.length === events.length ? events : visible;
     },
+  };
+}
+
+/** Reports that one of these instances has changed, but not which one. `id` must differ for other instances. */
+export function anyInstance(
+  id: string,
+  service: { readonly namespace: string; readonly service: string },
+  ids: Iterable<string>,
+): Selection<null> {
+  const ofService = servicePath(service);
+  const paths = new Set(Iterator.from(ids).map((one) => instancePath(ofService, one)));
+  return {
+    id: `any instance ${id}`,
+    keyPrefixes: [],
+    servicePrefixes: [...paths],
+    consumed: [],
+    isBatched: true,
+    changesIn: (event) => (isOfService(event) && paths.has(eventPath(event)) ? [null] : []),
+    visibleTo: (_, changes) => changes,
   };
 }
 

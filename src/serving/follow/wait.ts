@@ -4,7 +4,7 @@ import type { Caller, Subscription } from "../contract.ts";
 import { selectServices, type Following, type Selection } from "./selection.ts";
 import { serviceResource } from "../access/rights.ts";
 
-/** A service, any service of the namespace if the name is empty, or a selection of keys. */
+/** A service, any service of the namespace if the name is empty, or any other selection. */
 export type Changing = { readonly namespace: string; readonly service: string } | Selection<unknown>;
 
 export interface Wait {

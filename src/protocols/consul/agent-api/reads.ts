@@ -17,7 +17,7 @@ import {
 } from "../../../base/lib/steps.ts";
 import { inTurns } from "../../../serving/overload/long-work.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
-import { respondForAll, waitUntil } from "../blocking.ts";
+import { respondForAll, waitUntil, type MakeList } from "../blocking.ts";
 import { filterOf, type ConsulCall } from "../call.ts";
 import { factsOf } from "../translation/facts.ts";
 import { shapes } from "../filter/selectors.ts";
@@ -35,7 +35,7 @@ export function agentServices(call: ConsulCall): Promise<HttpResponse> {
       new JsonPairs(services.map((one) => (isKept(one) ? ([one.ID, one] as const) : undefined))),
     );
   }
-  return respondForAll(call, list, call.machine);
+  return respondForMachine(call, list);
 }
 
 export function agentChecks(call: ConsulCall): Promise<HttpResponse> {
@@ -50,7 +50,11 @@ export function agentChecks(call: ConsulCall): Promise<HttpResponse> {
     yield* forEachInSteps(yield* ownServices(snapshotCall), (instance) => add(checksJson(instance)));
     yield* jsonText(new JsonPairs(byId));
   }
-  return respondForAll(call, list, call.machine);
+  return respondForMachine(call, list);
+}
+
+function respondForMachine(call: ConsulCall, list: MakeList): Promise<HttpResponse> {
+  return respondForAll(call, list, call.machine, (overview) => [overview.lastOn(call.machine)]);
 }
 
 /** Tools such as Nomad deregister what they find here and do not run, so copies and other machines stay out. */

@@ -8,8 +8,8 @@ import type { Core } from "../../../serving/contract.ts";
 import { keyText } from "../../../state/registry/data/registration.ts";
 import { isNode, type Instance, type InstanceKey } from "../../../state/registry/model.ts";
 import { CurrentIndex, type InstanceIndex } from "../../common/instance-feed.ts";
-import { factsOf, originalOf } from "../translation/facts.ts";
-import { checksJson, describesNode } from "../translation/instances.ts";
+import { factsOf } from "../translation/facts.ts";
+import { checksJson, describesNode, describeNodeAlike } from "../translation/instances.ts";
 
 export const failingStatuses = ["warning", "critical"] as const;
 export type FailingStatus = (typeof failingStatuses)[number];
@@ -24,7 +24,7 @@ export class CurrentOverview extends CurrentIndex<Overview> {
 /** The instances of one namespace on one node. */
 interface Node {
   readonly instances: Set<Instance>;
-  /** The best by `describesNode`. Null after it has changed, until the next read. */
+  /** The best by `describesNode`, or one that is alike. Null after it has changed, until the next read. */
   describer: Instance | null;
   lastChange: number;
 }
@@ -44,12 +44,14 @@ interface Machine {
   lastChange: number;
 }
 
-/** It has everything, whatever a token may see. The numbers of changes can be compared only within one overview. */
+/** Counts the changes of all overviews, so that one that is built again repeats no number. */
+let changes = 0;
+
+/** It has everything, whatever a token may see. */
 export class Overview implements InstanceIndex {
   readonly #instances = new Map<string, Instance>();
   readonly #namespaces = new Map<string, Namespace>();
   readonly #machines = new Map<string, Machine>();
-  #changes = 0;
   #lastOnFailingNode = 0;
 
   /** The instances that show a check with this status, in no order. */
@@ -104,7 +106,7 @@ export class Overview implements InstanceIndex {
     const isNodeUnchanged = this.#describesAsBefore(instance);
     const lastOfNodes = this.lastOfNodes(instance.namespace);
     this.delete(instance);
-    const change = (this.#changes += 1);
+    const change = (changes += 1);
     this.#instances.set(keyText(instance), instance);
     const namespace = this.#namespaces.getOrInsertComputed(instance.namespace, () => new Namespace());
     const node = namespace.nodes.getOrInsertComputed(factsOf(instance).node, () => ({
@@ -130,7 +132,7 @@ export class Overview implements InstanceIndex {
   delete(key: InstanceKey): void {
     const instance = this.#instances.get(keyText(key));
     if (instance === undefined) return;
-    const change = (this.#changes += 1);
+    const change = (changes += 1);
     this.#instances.delete(keyText(key));
     const namespace = this.#namespaces.get(instance.namespace)!;
     const name = factsOf(instance).node;
@@ -148,17 +150,12 @@ export class Overview implements InstanceIndex {
   /** Whether it replaces the describer of its node, and has changed only in what no node shows, such as its checks. */
   #describesAsBefore(instance: Instance): boolean {
     const before = this.#namespaces.get(instance.namespace)?.nodes.get(factsOf(instance).node)?.describer;
-    return (
-      before === this.#instances.get(keyText(instance)) &&
-      before?.declared === instance.declared &&
-      before.incarnation === instance.incarnation &&
-      // The node of a copy has the revision of the copy.
-      originalOf(instance).node === undefined
-    );
+    const known = this.#instances.get(keyText(instance));
+    return known !== undefined && known === before && describeNodeAlike(known, instance);
   }
 
   #count(instance: Instance, namespace: Namespace, isFailing: boolean, difference: 1 | -1): void {
-    if (isFailing) namespace.lastOfFailing = this.#changes;
+    if (isFailing) namespace.lastOfFailing = changes;
     const isFailingNode = isFailing && isNode(instance);
     for (const name of machinesOf(instance)) {
       const machine = this.#machines.getOrInsertComputed(name, () => ({
@@ -167,9 +164,9 @@ export class Overview implements InstanceIndex {
         lastChange: 0,
       }));
       machine.instanceCount += difference;
-      machine.lastChange = this.#changes;
+      machine.lastChange = changes;
       if (isFailingNode) machine.failingCount += difference;
-      if (isFailingNode || machine.failingCount > 0) this.#lastOnFailingNode = this.#changes;
+      if (isFailingNode || machine.failingCount > 0) this.#lastOnFailingNode = changes;
       if (machine.instanceCount === 0) this.#machines.delete(name);
     }
   }

@@ -26,7 +26,14 @@ import {
   sortInSteps,
   type Steps,
 } from "../../../base/lib/steps.ts";
-import { respondForAll, respondForService, respondNow, respondWithServers } from "../blocking.ts";
+import {
+  parametersOfList,
+  respondForAll,
+  respondForService,
+  respondNow,
+  respondWithServers,
+  type MakeList,
+} from "../blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "../call.ts";
 import { factsOf } from "../translation/facts.ts";
 import { shapes } from "../filter/selectors.ts";
@@ -297,8 +304,19 @@ export async function nodes(call: ConsulCall): Promise<HttpResponse> {
       itemsOf(names, (name) => [nodeJson(snapshotCall, name, describers.get(name))].filter(isKept)),
     );
   }
+  if (!seesAll) return respondWithServers(call, list, call.machine);
+  // Every service raises the index, but few changes alter the text.
+  const kept: MakeList = (snapshotCall, piece) => {
+    const last = currentOverview(call).lastOfNodes(namespace);
+    if (last === 0) return list(snapshotCall);
+    const { datacenter, machine, servers = [] } = snapshotCall;
+    const shown = [caller.rights.scope, datacenter, namespace, machine, servers.map(({ node }) => node)];
+    const name = JSON.stringify(["consul nodes", shown, parametersOfList(call)]);
+    // Both only grow, so their sum changes with either.
+    return piece(name, last + nodesRevision(call), () => list(snapshotCall));
+  };
   const changes = (overview: Overview): number[] => [overview.lastOfNodes(namespace), nodesRevision(call)];
-  return respondWithServers(call, list, call.machine, seesAll ? { changes } : {});
+  return respondWithServers(call, kept, call.machine, { changes });
 }
 
 /** A node with its services by id. `null` if there is none. */

@@ -81,6 +81,17 @@ export function describesNode(instance: Instance, other: Instance | undefined): 
   );
 }
 
+/** Whether one of these instances of a node can describe it in place of the other. */
+export function describeNodeAlike(one: Instance, other: Instance): boolean {
+  if (isOfConsul(one) || isOfConsul(other)) return isOfConsul(one) && isOfConsul(other);
+  return (
+    one.incarnation === other.incarnation &&
+    ipOfNamedNode(one) === ipOfNamedNode(other) &&
+    // The node of a copy has the revision of the copy.
+    [one, other].every((each) => originalOf(each).node === undefined)
+  );
+}
+
 /** The tagged addresses that an agent adds for an IP address. */
 function byFamily<Value>(address: string, value: Value): Readonly<Record<string, Value>> {
   const family = isIP(address);
