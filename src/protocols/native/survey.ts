@@ -2,7 +2,8 @@
  * What `api/diagnosis/` finds wrong with this member, its cluster and all services, whatever the token of the request.
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Steps } from "../../base/lib/steps.ts";
+import { ownWorkInTurns } from "../../serving/overload/long-work.ts";
 import type { ServingCore } from "../../serving/contract.ts";
 import { endingAmong } from "../../serving/clients/ending-credentials.ts";
 import { serviceJson } from "./schema/render.ts";
@@ -25,7 +26,7 @@ export async function survey(core: ServingCore) {
       ending: [],
       problems: core.readiness().map((check) => onCheck(memberId, check)),
     };
-  const services = await measured(own.view);
+  const services = await ownWorkInTurns(measured(own.view));
   const cluster = await clusterFacts(own);
   // Only the clients of this member, so that a scrape asks no other member for its list.
   const ending = endingAmong(core.endingCredentials.report().uses).inUse;
@@ -54,17 +55,16 @@ function problemsOfTeams(registry: MachineView): readonly Verdict[] {
   return [...registry.quotas().flatMap(problemsOfQuota), ...ofTokens];
 }
 
-/** There may be 100,000 services, so other work gets its turn after so many. */
-const servicesPerTurn = 500;
+const servicesPerStep = 500;
 
 type Surveyed = MeasuredService & { readonly isOnlyHeld: boolean };
 
-async function measured(registry: RegistryView): Promise<readonly Surveyed[]> {
+function* measured(registry: RegistryView): Steps<readonly Surveyed[]> {
   const found: Surveyed[] = [];
   for (const { name: namespace } of registry.namespaces()) {
     let after: string | null = null;
     do {
-      const page = registry.services(namespace, { prefix: "", after, limit: servicesPerTurn });
+      const page = registry.services(namespace, { prefix: "", after, limit: servicesPerStep });
       for (const service of page) {
         const { name, instances } = service;
         const shown = serviceJson(service, registry);
@@ -73,8 +73,8 @@ async function measured(registry: RegistryView): Promise<readonly Surveyed[]> {
         if (instances.total > 0 || problems.length > 0)
           found.push({ namespace, name, up: instances.up, problems, isOnlyHeld: isOnlyHeld(shown) });
       }
-      after = page.length < servicesPerTurn ? null : page.at(-1)!.name;
-      await nextTurn();
+      after = page.length < servicesPerStep ? null : page.at(-1)!.name;
+      yield;
     } while (after !== null);
   }
   return found;

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { withLargestUsers } from "../../../src/api/diagnosis/usage.ts";
 import type { Verdict } from "../../../src/api/diagnosis/verdict.ts";
+import { finish } from "../../../src/base/lib/steps.ts";
 import { largest } from "../../../src/protocols/native/routes/usage.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { rollcall } from "../../cli/commands.ts";
@@ -58,9 +59,9 @@ test("rollcall usage lists the largest first, and keys by the first part of thei
   ]);
 });
 
-test("equal sizes are listed by name, in whichever order a member holds them", async () => {
+test("equal sizes are listed by name, in whichever order a member holds them", () => {
   const services = Array.from({ length: 12 }, (_, i) => ({ namespace: "n", name: `s${10 + i}`, bytes: 1 }));
-  expect(await largest(services.toReversed())).toEqual(services.slice(0, 10));
+  expect(finish(largest(services.toReversed()))).toEqual(services.slice(0, 10));
 });
 
 test("a warning about memory names the history if it is among the largest users", () => {

@@ -1,7 +1,8 @@
 /** What happened to the instances of a service, or of a whole namespace. */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { serviceNameChars } from "../../../base/lib/names.ts";
+import { itemsPerStep, sortInSteps, type Steps } from "../../../base/lib/steps.ts";
+import { inTurns } from "../../../serving/overload/long-work.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { historyTypes, type HistoryEvent, type RegistryView } from "../../../state/registry/view.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
@@ -83,13 +84,8 @@ export const listRecentEvents: Endpoint = read({
     const { namespace = caller.namespace, prefix, type: types = historyTypes, limit, cursor } = query;
     // Events that come during the reading are left out: the services that have been read would lack theirs.
     const beforeRevision = revisionIn(cursor) ?? view.revision + 1;
-    const events = await recentEvents(view, {
-      namespace,
-      prefix,
-      types,
-      beforeRevision,
-      limit: limit + 1,
-    });
+    const wanted = { namespace, prefix, types, beforeRevision, limit: limit + 1 };
+    const events = await inTurns(recentEvents(view, wanted), caller);
     const page = events.slice(0, limit);
     return json(200, {
       events: page.map(({ service, event }) => ({ service, ...historyJson(event) })),
@@ -103,10 +99,7 @@ interface ServiceEvent {
   readonly event: HistoryEvent;
 }
 
-/** How many services are read in one turn of the event loop: about a millisecond of work. */
-const servicesPerTurn = 50;
-
-async function recentEvents(
+function* recentEvents(
   registry: RegistryView,
   query: {
     readonly namespace: string;
@@ -115,15 +108,15 @@ async function recentEvents(
     readonly beforeRevision: number;
     readonly limit: number;
   },
-): Promise<readonly ServiceEvent[]> {
+): Steps<readonly ServiceEvent[]> {
   const { namespace, prefix, types, beforeRevision, limit } = query;
   const services = registry.services(namespace, { prefix, after: null, limit: Number.POSITIVE_INFINITY });
-  const lastChangedFirst = services.toSorted((left, right) => right.revision - left.revision);
+  const lastChangedFirst = yield* sortInSteps(services, (left, right) => right.revision - left.revision);
   let newest: readonly ServiceEvent[] = [];
   for (const [index, { name, revision }] of lastChangedFirst.entries()) {
     // The services that follow have changed even earlier.
     if (newest.length === limit && revision < (newest.at(-1)?.event.revision ?? 0)) break;
-    if (index > 0 && index % servicesPerTurn === 0) await nextTurn();
+    if (index % itemsPerStep === 0) yield;
     const own = registry
       .history(namespace, name, { id: null, types, beforeRevision, limit })
       .map((event) => ({ service: name, event }));

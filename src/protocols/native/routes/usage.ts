@@ -1,10 +1,11 @@
 /** Storage usage: the largest namespaces, tokens, services and prefixes of keys. */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
-import type { LargestUsers } from "../../../api/types.ts";
+import type { Json, LargestUsers } from "../../../api/types.ts";
 import { usage } from "../../../api/schemas.ts";
 import { isUserKey, shownKey } from "../../../state/keyspace/user-keys.ts";
 import { compareText } from "../../../base/lib/names.ts";
+import { forEachInSteps, type Steps } from "../../../base/lib/steps.ts";
+import { inTurns } from "../../../serving/overload/long-work.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
@@ -12,8 +13,7 @@ import { policies } from "../../../serving/policy.ts";
 
 const listedMax = 10;
 
-/** There may be a million keys, so other work gets its turn after so many. */
-const itemsPerTurn = 2_000;
+const keysPerStep = 1_000;
 
 export const getUsage: Endpoint = read({
   id: "getUsage",
@@ -21,24 +21,27 @@ export const getUsage: Endpoint = read({
   path: "/v1/usage",
   summary: `Storage use: the ${listedMax} largest namespaces, tokens, services and prefixes of keys.`,
   responses: [{ status: 200, description: "Each list has the largest first.", schema: usage }],
-  handle: async ({ caller: { view } }) =>
-    json(200, {
-      instanceBytes: view.usage.instanceBytes,
-      keyBytes: view.keyBytes,
-      historyBytes: view.usage.historyBytes,
-      namespaces: await largest(view.usage.accounts("namespace")),
-      tokens: await largest(view.usage.accounts("token")),
-      pools: {
-        leases: await largest(view.usage.shares("leases")),
-        deletedConfigurations: await largest(view.usage.shares("deletedConfigurations")),
-        emptyServices: await largest(view.usage.shares("emptyServices")),
-        retainedOverrides: await largest(view.usage.shares("retainedOverrides")),
-        idempotencyResults: await largest(view.usage.shares("idempotencyResults")),
-      },
-      services: await largest(view.serviceSizes()),
-      keys: await largest(await keyPrefixes(view)),
-    }),
+  handle: async ({ caller }) => json(200, await inTurns(usageIn(caller.view), caller)),
 });
+
+function* usageIn(view: MachineView): Steps<Json<"usage">> {
+  return {
+    instanceBytes: view.usage.instanceBytes,
+    keyBytes: view.keyBytes,
+    historyBytes: view.usage.historyBytes,
+    namespaces: yield* largest(view.usage.accounts("namespace")),
+    tokens: yield* largest(view.usage.accounts("token")),
+    pools: {
+      leases: yield* largest(view.usage.shares("leases")),
+      deletedConfigurations: yield* largest(view.usage.shares("deletedConfigurations")),
+      emptyServices: yield* largest(view.usage.shares("emptyServices")),
+      retainedOverrides: yield* largest(view.usage.shares("retainedOverrides")),
+      idempotencyResults: yield* largest(view.usage.shares("idempotencyResults")),
+    },
+    services: yield* largest(view.serviceSizes()),
+    keys: yield* largest(yield* keyPrefixes(view)),
+  };
+}
 
 interface Sized {
   readonly bytes: number;
@@ -57,22 +60,19 @@ function bySize(left: Sized, right: Sized): number {
   );
 }
 
-export async function largest<Item extends Sized>(items: Iterable<Item>): Promise<readonly Item[]> {
+export function* largest<Item extends Sized>(items: Iterable<Item>): Steps<Item[]> {
   let found: Item[] = [];
-  let seen = 0;
-  for (const item of items) {
+  yield* forEachInSteps(items, (item) => {
     const last = found[listedMax - 1];
     if (item.bytes > 0 && (last === undefined || bySize(item, last) < 0))
       found = [...found, { ...item }].sort(bySize).slice(0, listedMax);
-    seen += 1;
-    if (seen % itemsPerTurn === 0) await nextTurn();
-  }
+  });
   return found;
 }
 
-async function keyPrefixes(registry: MachineView): Promise<Iterable<LargestUsers["keys"][number]>> {
+function* keyPrefixes(registry: MachineView): Steps<Iterable<LargestUsers["keys"][number]>> {
   const groups = new Map<string, { store: string; prefix: string; keys: number; bytes: number }>();
-  for (const page of registry.keySizes(itemsPerTurn)) {
+  for (const page of registry.keySizes(keysPerStep)) {
     for (const key of page.filter(({ name }) => isUserKey(name))) {
       const { store, path } = shownKey(key.name);
       const prefix = path.slice(0, path.indexOf("/", 1) + 1).slice(0, 256);
@@ -85,7 +85,7 @@ async function keyPrefixes(registry: MachineView): Promise<Iterable<LargestUsers
       group.keys += 1;
       group.bytes += key.bytes;
     }
-    await nextTurn();
+    yield;
   }
   return groups.values();
 }
