@@ -215,13 +215,14 @@ export class AdmittedCaller implements Caller {
   }: Partial<ReadOptions> = {}): Promise<void> {
     const { member } = this.#host.running();
     const options = { consistency, minRevision, waitMs, maxStaleMs };
-    if (minRevision === null || minRevision <= member.registry.revision) return member.read(options);
+    if (minRevision === null || minRevision <= member.registry.revision)
+      return consistency === "local" ? member.read(options) : member.read(options).then(() => this.resume());
     // The wait may be long, so the request counts among the subscriptions.
     const subscription = this.subscribe({ staysWithoutLeader: true });
-    return new Promise((resolve, reject) => {
+    return new Promise<void>((resolve, reject) => {
       subscription.onEnd((end) => (end.cause === "revoked" || end.cause === "cutOff") && reject(end.error));
       member.read(options).then(resolve, reject);
-    });
+    }).then(() => this.resume());
   }
 
   requireCaughtUp(): void {
@@ -368,6 +369,10 @@ export class AdmittedCaller implements Caller {
 
   async nextTurn(): Promise<void> {
     await this.#host.turns.enter(this.#policy.priority, performance.now());
+  }
+
+  resume(): Promise<void> | undefined {
+    return this.#host.turns.resume(this.#policy.priority);
   }
 
   async pauseAfter(thrown: unknown, sinceMs = performance.now()): Promise<void> {

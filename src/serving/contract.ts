@@ -178,6 +178,8 @@ export interface Caller extends Identity {
   pauseAfter(thrown: unknown, sinceMs?: number): Promise<void>;
   /** For a further request on an open stream. Resolves when it may begin, as a new request of this priority would. */
   nextTurn(): Promise<void>;
+  /** After a wait that many requests end together. Resolves when this one may go on. `read` and `waitFor` call it. */
+  resume(): Promise<void> | undefined;
   /**
    * Resolves when the followers of keys at this member, other than quick sinks, have been given every change. Code that
    * awaits it continues before the next change is applied.

@@ -66,6 +66,7 @@ export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean)
   const cancelEarlyEnd = wait.endsEarly?.(() => resolve("timeout"));
   try {
     const end = await promise;
+    await caller.resume();
     // Behind a load balancer, only a new connection can reach another member.
     if (end === "sentAway") caller.request.output.shouldKeepAlive = false;
     caller.core.mustBeRunning();

@@ -31,11 +31,14 @@ interface Waiter {
 
 export class Turns {
   #begun = 0;
-  #turnBeganAtMs = 0;
+  /** Null until a request runs in this turn. */
+  #turnBeganAtMs: number | null = null;
   /** A request has begun, and has not come to its work yet. */
   #isRunning = false;
   /** Oldest first. */
   readonly #waiting: Waiter[] = [];
+  /** These go before new requests, oldest first. */
+  readonly #resuming: (() => void)[] = [];
 
   /** How long the next request has waited, milliseconds. */
   get waitMs(): number {
@@ -47,20 +50,33 @@ export class Turns {
   enter(priority: Priority, sinceMs: number): Promise<void> | undefined {
     if (priority === "high") return undefined;
     const weight = priority === "list" ? listWeight : 1;
-    if (this.#isRunning || this.#waiting.length > 0 || !this.#hasRoom)
+    if (this.#waiting.length > 0 || !this.#isFree || this.#begun >= requestsPerTurn)
       return new Promise((begin) => this.#waiting.push({ sinceMs, weight, begin }));
     this.#count(weight);
     return undefined;
   }
 
-  get #hasRoom(): boolean {
-    return (
-      this.#begun === 0 || (this.#begun < requestsPerTurn && performance.now() < this.#turnBeganAtMs + turnMs)
-    );
+  /**
+   * The same for a request that has waited, such as for the read index. Many of those end their wait together, and
+   * have all their work before them.
+   */
+  resume(priority: Priority): Promise<void> | undefined {
+    if (priority === "high") return undefined;
+    if (!this.#isFree) return new Promise((begin) => this.#resuming.push(begin));
+    this.#count(0);
+    return undefined;
+  }
+
+  get #isFree(): boolean {
+    return !this.#isRunning && this.#resuming.length === 0 && this.#hasTime;
+  }
+
+  get #hasTime(): boolean {
+    return this.#turnBeganAtMs === null || performance.now() < this.#turnBeganAtMs + turnMs;
   }
 
   #count(weight: number): void {
-    if (this.#begun === 0) {
+    if (this.#turnBeganAtMs === null) {
       this.#turnBeganAtMs = performance.now();
       setImmediate(this.#nextTurn);
     }
@@ -77,14 +93,17 @@ export class Turns {
 
   #beginNext(): void {
     this.#isRunning = false;
-    const next = this.#hasRoom ? this.#waiting.shift() : undefined;
-    if (next === undefined) return;
-    this.#count(next.weight);
-    next.begin();
+    if (!this.#hasTime) return;
+    const resume = this.#resuming.shift();
+    const next = resume === undefined && this.#begun < requestsPerTurn ? this.#waiting.shift() : undefined;
+    const begin = resume ?? next?.begin;
+    if (begin === undefined) return;
+    this.#count(next?.weight ?? 0);
+    begin();
   }
 
   readonly #nextTurn = (): void => {
-    this.#begun = 0;
+    [this.#begun, this.#turnBeganAtMs] = [0, null];
     this.#beginNext();
   };
 }

@@ -1,15 +1,17 @@
 /** Which requests are refused under overload, and what happens to their connections. */
 
 import type { IncomingMessage } from "node:http";
+import { PassThrough } from "node:stream";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { policyOf } from "../../../src/serving/listeners/http/app.ts";
 import { Admission, defaultAdmissionLimits } from "../../../src/serving/overload/admission.ts";
 import { endpoints, nativeRoutes, pathsOf } from "../../../src/protocols/native/endpoints.ts";
 import { routing } from "../../../src/serving/listeners/http/routing.ts";
-import { priorities, type Priority } from "../../../src/serving/policy.ts";
+import { policies, priorities, type Priority } from "../../../src/serving/policy.ts";
 import { listWeight, requestsPerTurn, turnMs, Turns } from "../../../src/serving/overload/turns.ts";
 import { nextLevel, Pressure, pressureMax } from "../../../src/serving/overload/pressure.ts";
 import { renewAfterMs } from "../../../src/protocols/native/schema/render.ts";
+import { aRequest, localCore } from "../../support/clusters/local-core.ts";
 import { seededRandom } from "../../support/random.ts";
 import { dial, statusesIn } from "./dial.ts";
 import { open, serve, until, type Served, type ServeOptions } from "./harness.ts";
@@ -184,12 +186,14 @@ async function turnsOf(
   };
   mark();
   for (const [name, priority, costMs] of requests)
-    void Promise.resolve(turns.enter(priority, 0)).then(async () => {
-      // The work of a request comes after several promises.
-      for (let i = 0; i < 5; i += 1) await Promise.resolve();
-      nowMs += costMs;
-      begun.at(-1)!.push(name);
-    });
+    void Promise.resolve(name.startsWith("resumed") ? turns.resume(priority) : turns.enter(priority, 0)).then(
+      async () => {
+        // The work of a request comes after several promises.
+        for (let i = 0; i < 5; i += 1) await Promise.resolve();
+        nowMs += costMs;
+        begun.at(-1)!.push(name);
+      },
+    );
   await ended.promise;
   return begun;
 }
@@ -209,6 +213,27 @@ test("many cheap requests share a turn, and fewer lists and watches do", async (
   expect(await sizesFor("read", requestsPerTurn + 1)).toEqual([requestsPerTurn, 1]);
   const lists = Math.ceil(requestsPerTurn / listWeight);
   expect(await sizesFor("list", 2 * lists)).toEqual([lists, lists]);
+});
+
+test("requests that end a wait together go on in turns, before new requests", async () => {
+  const costly = (name: string) => [name, "read", 0.6 * turnMs] as const;
+  const requests = ["new 1", "new 2", "resumed 1", "resumed 2", "resumed 3"].map(costly);
+  expect(await turnsOf(requests)).toEqual([["new 1", "resumed 1"], ["resumed 2", "resumed 3"], ["new 2"]]);
+});
+
+test("linearizable reads that get their read index together do not all run in that turn", async () => {
+  const { core } = localCore();
+  let [nowMs, done] = [0, 0];
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const reads = Array.from({ length: 10 }, async () => {
+    await core.identify(aRequest(new PassThrough()), policies.readKeys).read({ consistency: "linearizable" });
+    [nowMs, done] = [nowMs + turnMs, done + 1];
+  });
+  await reads[0];
+  await nextTurn();
+  expect(done).toBeLessThan(reads.length / 2);
+  await Promise.all(reads);
 });
 
 test("the wait of the next request counts from its arrival", () => {
