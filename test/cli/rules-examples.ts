@@ -17,6 +17,23 @@ function commandsBelow(parent: Command, above: readonly string[]): (readonly [st
 
 export const commands = new Map(commandsBelow(program, []));
 
+/** The commands that make what the examples name. */
+export const furnishing = [
+  "register web a1 --host h1 --port 80 --version v1 --ttl 1h",
+  "register web drained --host h2 --port 80 --ttl 1h",
+  "register web overridden --host h3 --port 80 --ttl 1h",
+  "register empty a1 --host h4 --port 80",
+  "deregister empty a1",
+  "drain web drained",
+  "override web overridden --weight 2 --reason why",
+  "keys put etcd /a 1",
+  "configurations put a.yaml one",
+  "configurations put a.yaml two",
+  "configurations put deleted.yaml one",
+  "configurations delete deleted.yaml",
+  "quotas set token shop --instances 5",
+];
+
 /**
  * By command: arguments with which it succeeds in the world of `rules-world.ts`. A word with `@` before it names something
  * that exists there.

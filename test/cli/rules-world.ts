@@ -8,23 +8,8 @@ import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { withIssuer } from "../serving/logins/harness.ts";
 import type { TestIssuer } from "../support/targets/issuer.ts";
 import { rollcall, type Ended } from "./commands.ts";
+import { furnishing } from "./rules-examples.ts";
 import { backupOfNothing, nameItself } from "./served-member.ts";
-
-const furnishing = [
-  "register web a1 --host h1 --port 80 --version v1 --ttl 1h",
-  "register web drained --host h2 --port 80 --ttl 1h",
-  "register web overridden --host h3 --port 80 --ttl 1h",
-  "register empty a1 --host h4 --port 80",
-  "deregister empty a1",
-  "drain web drained",
-  "override web overridden --weight 2 --reason why",
-  "keys put etcd /a 1",
-  "configurations put a.yaml one",
-  "configurations put a.yaml two",
-  "configurations put deleted.yaml one",
-  "configurations delete deleted.yaml",
-  "quotas set token shop --instances 5",
-];
 
 const files = [
   "keys export etcd /a keys.json",

@@ -18,9 +18,9 @@ import { restart } from "./restart/restart.ts";
 import { failover, fleet, footprint, release, sameClient } from "./same-client.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
-import { turns } from "./turns/turns.ts";
 import { exitStatus, LimitReached, reportLimit, reportWrong } from "./verdict.ts";
 import { watchers } from "./watchers.ts";
+import { wide } from "./wide/wide.ts";
 import { xds } from "./xds.ts";
 
 const help = `Usage: ./scripts/bench [NAME] [options]
@@ -64,8 +64,10 @@ It is 2 if the benchmark could not be run to its end.
                  --seconds N (2, the limit for each kind of request)
                  --shape held (a hold is open, in a service of a tenth of the instances)
   growth       protocols --requests native --count 200000 --members 3
-  turns        the longest turn of the event loop for every request of every protocol: the ten worst, and all above 100 ms
-                 --count INSTANCES (100000)  --requests REGEXP (all)  --shape many|one|large (all)
+  wide         every request of every protocol, and every command, with TLS and tokens: the member's processor time and its
+               longest turn, at a tenth of the size and at the whole, alone and many at once. Needs openssl
+                 --count INSTANCES (25000)  --clients N (64)  --rounds N (3)  --requests REGEXP (all)
+                 --shape mixed|many|one|large (mixed)
   links        a link that copies from a second cluster: the first copy, the delay of a change, memory, idle cost
                  --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time
@@ -115,7 +117,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<void>>> = {
   compare: (options) => sameClient({ protocol: "native", ...options }),
   protocols,
   growth: (options) => protocols({ requests: "native", count: "200000", members: "3", ...options }),
-  turns,
+  wide,
   links,
   nacos,
   proxy,

@@ -2,7 +2,7 @@
 
 /**
  * One WeakMap of 100,000 entries holds the event loop for 50 ms whenever it grows, and again when the garbage collector
- * marks it (`./scripts/bench turns`). So the entries are spread over many maps, which grow at different times.
+ * marks it (`./scripts/bench wide --shape one --count 100000`). So the entries are spread over many maps, which grow at different times.
  */
 const mapCount = 64;
 const incarnationsInARow = 1_024;

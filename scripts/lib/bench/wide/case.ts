@@ -1,13 +1,17 @@
 // What the benchmark needs from each protocol.
 
 export type Ports = Readonly<
-  Record<"http" | "consul" | "etcd" | "zookeeper" | "nacos" | "xds" | "dns", number>
+  Record<"http" | "consul" | "etcd" | "zookeeper" | "nacos" | "nacosGrpc" | "xds" | "dns", number>
 >;
+
+/** In the order in which they run. A `removal` takes away what the others need, so it runs only once. */
+export const kinds = ["read", "write", "removal"] as const;
 
 export interface Case {
   readonly name: string;
-  /** Writes come after all reads, because some remove much. */
-  readonly isRead: boolean;
+  readonly kind: (typeof kinds)[number];
+  /** It is not sent many times at once. */
+  readonly isAlone?: true;
   /** Makes what the request needs. It is not measured. */
   readonly prepare?: () => Promise<unknown>;
   /** Resolves with the bytes of the response. Rejects if the request was refused, because that measures nothing. */

@@ -14,23 +14,25 @@ export function socketCases(ports: Ports): Case[] {
 }
 
 type Operation = keyof typeof operations;
-type Write = (request: JuteWriter) => JuteWriter;
+/** `own`: an ephemeral node of the session. */
+type Write = (request: JuteWriter, own: string) => JuteWriter;
 
 function zooKeeperCases(port: number): Case[] {
-  const own = "/all/probe";
+  /** Sessions that run at once, or that a failure has left open, must not share a node. */
+  let sessions = 0;
   const create: Write = (request) => writeCreate(request, "/all/new-", "", flags.sequential);
   const watchAgain: Write = (request) => request.long(1).int(0).int(0).int(1).text("/all").int(0).int(0);
   const inMulti =
     (operation: Operation, write: Write): Write =>
-    (request) =>
-      write(request.int(operations[operation]).boolean(false).int(-1)).int(-1).boolean(true).int(-1);
+    (request, own) =>
+      write(request.int(operations[operation]).boolean(false).int(-1), own).int(-1).boolean(true).int(-1);
   const ofPath: Write = (request) => request.text("/all").boolean(true);
   const writes: Partial<Record<Operation, Write>> = {
     create,
     create2: create,
-    createContainer: (request) => writeCreate(request, "/all/container", "", flags.container),
-    delete: (request) => request.text(own).int(-1),
-    check: (request) => request.text(own).int(-1),
+    createContainer: (request, own) => writeCreate(request, `${own}-container`, "", flags.container),
+    delete: (request, own) => request.text(own).int(-1),
+    check: (request, own) => request.text(own).int(-1),
     setData: (request) => request.text("/all").text("1").int(-1),
     setAcl: (request) => request.text("/all").int(1).int(31).text("world").text("anyone").int(-1),
     multi: inMulti("create", create),
@@ -39,28 +41,29 @@ function zooKeeperCases(port: number): Case[] {
     setWatches: watchAgain,
     setWatches2: watchAgain,
     addWatch: (request) => request.text("/all").int(1),
-    checkWatches: (request) => request.text(own).int(2),
-    removeWatches: (request) => request.text(own).int(2),
+    checkWatches: (request, own) => request.text(own).int(2),
+    removeWatches: (request, own) => request.text(own).int(2),
   };
-  const asked = (Object.keys(operations) as Operation[]).map((operation) => ({
+  const asked = (Object.keys(operations) as Operation[]).map((operation): Case => ({
     name: `zookeeper ${operation}`,
-    isRead: true,
+    kind: "read",
     run: async () => {
       const client = await new ZooKeeperClient(port).start(60_000);
       try {
+        const own = `/all/probe-${(sessions += 1)}`;
         await client.create(own, "", flags.ephemeral);
         await client.data(own, true);
-        await client.ask(operation, writes[operation] ?? ofPath);
-        return 0;
+        const write = writes[operation] ?? ofPath;
+        return (await client.askForBytes(operation, (request) => write(request, own))).length;
       } finally {
         await client.ask("closeSession").catch(() => {});
         client.disconnect();
       }
     },
   }));
-  const commands = ["srvr", "mntr"].map((command) => ({
+  const commands = ["srvr", "mntr"].map((command): Case => ({
     name: `zookeeper ${command}`,
-    isRead: true,
+    kind: "read",
     run: async () => {
       const socket = connect(port, "127.0.0.1");
       socket.write(command);
@@ -81,7 +84,7 @@ function dnsCases(port: number): Case[] {
   ] as const;
   return questions.map(([type, name]) => ({
     name: `dns ${type} ${name}`,
-    isRead: true,
+    kind: "read",
     run: async () => JSON.stringify(await resolver.resolve(name, type)).length,
   }));
 }

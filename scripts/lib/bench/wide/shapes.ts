@@ -14,9 +14,18 @@ import { register } from "../../../../test/support/values/commands.ts";
 export const service = "web";
 export const node = "127.0.0.1";
 
-/** The keys below `some/`, and those of this lease. One command cannot change many more. */
-const keysOfOneCommand = 9_000;
+/** The keys of this lease. It cannot have many more. */
+const leasedKeysMax = 9_000;
 export const largeLease = 1n;
+
+/** What the token of a team may write: the large service, about a tenth of the others, and the large prefixes. */
+export const teamGrants = [
+  `services=${service}`,
+  "services:service-7",
+  "keys:all",
+  "keys:probe",
+  "default/configurations",
+];
 
 export interface Shape {
   readonly name: string;
@@ -25,6 +34,19 @@ export interface Shape {
 
 /** The instances come last, so that they are among the recent changes. */
 export const shapes: readonly Shape[] = [
+  {
+    name: "mixed",
+    *commands(count) {
+      yield* configurations(count / 2.5);
+      yield* keys(Math.min(4 * count, 100_000));
+      // A fifth is the large service. The others have ten instances each, and a node has about twelve.
+      for (let i = 0; i < count; i += 1) {
+        const name = i % 5 === 0 ? service : `service-${Math.floor(i / 12.5)}`;
+        const machine = i % Math.ceil(count / 12.5);
+        yield instance(i, name, machine === 0 ? node : hostOf(machine));
+      }
+    },
+  },
   {
     name: "many services",
     *commands(count) {
@@ -108,11 +130,8 @@ function* keys(count: number): Iterable<Command> {
     yield put(nodeName(`/all/${idOf(i)}`), value);
   }
   yield lease(largeLease);
-  for (let i = 0; i < keysOfOneCommand; i += 1) {
-    yield put(`${keyRoots.etcd}some/${i}`, value);
-    yield put(`${keyRoots.consul}some/${i}`, ofConsul);
+  for (let i = 0; i < Math.min(count / 10, leasedKeysMax); i += 1)
     yield put(`${keyRoots.etcd}leased/${i}`, value, { lease: leaseNameOf(largeLease) });
-  }
 }
 
 function* configurations(count: number): Iterable<Command> {

@@ -42,8 +42,7 @@ async function respond(response: ServerResponse): Promise<void> {
   await nextTurn();
   await nextTurn();
   const longestMs = Math.max(0, ...ended.map(ownMsOf));
-  const withGcMs = Math.max(0, ...ended.map(([began, end]) => end.cpuMs - began.cpuMs));
-  response.end(JSON.stringify({ longestMs, withGcMs, totalMs: turnBegan.cpuMs - asked.cpuMs }));
+  response.end(JSON.stringify({ longestMs, totalMs: turnBegan.cpuMs - asked.cpuMs }));
   collections.length = 0;
   turns.length = 0;
   asked = turnBegan = now();

@@ -8,7 +8,6 @@ import { withPrefix } from "../../../../test/support/clients/grpc-frame.ts";
 import { configurationRequests } from "../../../../src/protocols/nacos/grpc/configuration-requests.ts";
 import { namingRequests } from "../../../../src/protocols/nacos/grpc/naming-requests.ts";
 import { payload, typeOf } from "../../../../src/protocols/nacos/grpc/payload.ts";
-import { grpcPortOffset } from "../../../../src/protocols/nacos/grpc/server.ts";
 import { discoveryRequest } from "../../../../src/protocols/xds/messages.ts";
 import { typeUrls } from "../../../../src/protocols/xds/resources.ts";
 import { streamPath } from "../../../../src/protocols/xds/server.ts";
@@ -17,7 +16,7 @@ import { send } from "./http-cases.ts";
 import { largeLease, service } from "./shapes.ts";
 
 export function grpcCases(ports: Ports): Case[] {
-  return [...etcdCases(ports.etcd), ...nacosCases(ports.nacos + grpcPortOffset), ...xdsCases(ports.xds)];
+  return [...etcdCases(ports.etcd), ...nacosCases(ports.nacosGrpc), ...xdsCases(ports.xds)];
 }
 
 function open(session: ClientHttp2Session, path: string, message: Uint8Array) {
@@ -58,24 +57,38 @@ const bytes = (text: string): Buffer => Buffer.from(text);
 const below = (prefix: string) => ({ key: bytes(`${prefix}/`), rangeEnd: bytes(`${prefix}0`) });
 
 function etcdCases(port: number): Case[] {
-  const one = { key: bytes("probe"), name: bytes("all"), id: largeLease, keys: true };
+  const one = { key: bytes("probe"), name: bytes("leased"), id: largeLease, keys: true };
   const ofLock = { name: bytes("lock"), lease: largeLease };
+  const leader = { ...ofLock, key: bytes("proclaimed"), rev: 0 };
+  const latest = { revision: 0 };
+  const prepare = async (): Promise<void> => {
+    const body = JSON.stringify({ key: btoa("proclaimed") });
+    const response = await fetch(`http://127.0.0.1:${port}/v3/kv/deleterange`, { method: "POST", body });
+    latest.revision = Number(((await response.json()) as { header: { revision: string } }).header.revision);
+  };
   const variants: Readonly<Record<string, Readonly<Record<string, object>>>> = {
     Range: { "": below("all"), sorted: { ...below("all"), sortOrder: 2, sortTarget: 3, limit: 1 } },
-    DeleteRange: { "": { ...below("some"), prevKv: true } },
+    DeleteRange: { "": below("all") },
     Txn: { "": { compare: [{ ...below("all"), result: 1 }], success: [{ range: below("all") }] } },
-    Compact: { "": { revision: 2 } },
+    Compact: { "": latest },
     Watch: { "": { create: below("all") } },
     LeaseGrant: { "": { ttl: 600 } },
     Lock: { "": ofLock },
     Campaign: { "": ofLock },
+    // The key does not exist, and so has the revision 0.
+    Proclaim: { "": { leader } },
+    Resign: { "": { leader } },
   };
   const inJson = { key: btoa("all/"), range_end: btoa("all0") };
   const cases = [...methods].flatMap(([path, method]) =>
-    Object.entries(variants[path.split("/").at(-1)!] ?? { "": one }).map(([label, fields]) => ({
+    Object.entries(variants[path.split("/").at(-1)!] ?? { "": one }).map(([label, fields]): Case => ({
       name: `etcd ${path} ${label}`.trim(),
-      // The others need the lease.
-      isRead: !/Revoke|Delete|Compact/.test(path),
+      kind: /Revoke|Delete|Compact/.test(path)
+        ? "removal"
+        : method.policy.right === "read"
+          ? "read"
+          : "write",
+      prepare,
       run: () =>
         withSession(port, (session) =>
           call(session, path, method.request.encode(fields), method.kind === "unary"),
@@ -83,7 +96,7 @@ function etcdCases(port: number): Case[] {
     })),
   );
   const run = (): Promise<number> => send(port, "POST", "/v3/kv/range", { body: inJson });
-  return [...cases, { name: "etcd POST /v3/kv/range", isRead: true, run }];
+  return [...cases, { name: "etcd POST /v3/kv/range", kind: "read", run }];
 }
 
 function nacosCases(port: number): Case[] {
@@ -110,7 +123,7 @@ function nacosCases(port: number): Case[] {
     payload.encode({ metadata: { type, headers: [] }, body: { value: bytes(JSON.stringify(fields)) } });
   return [...namingRequests, ...configurationRequests].map(([type, { policy }]) => ({
     name: `nacos ${type}`,
-    isRead: policy.right === "read",
+    kind: policy.right === "read" ? "read" : "write",
     run: () =>
       withSession(port, async (session) => {
         await once(session, "connect");
@@ -135,6 +148,6 @@ function xdsCases(port: number): Case[] {
     const request = discoveryRequest.encode({ node: { id: "bench" }, typeUrl, resourceNames });
     const run = (): Promise<number> =>
       withSession(port, (session) => call(session, streamPath, request, false));
-    return { name: `xds ${type}`, isRead: true, run };
+    return { name: `xds ${type}`, kind: "read", run };
   });
 }

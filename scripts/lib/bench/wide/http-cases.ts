@@ -1,10 +1,13 @@
 // A request for every HTTP route. It is made from the route's path and from parameters that suit the whole protocol.
 // The tables name only routes that need more, or that have variants with other work.
 
-import { request } from "node:http";
+import { Agent, request } from "node:http";
 import { readConfig } from "../../../../src/base/config/read-config.ts";
+import { agentHeader } from "../../../../src/base/lib/agent-protocol.ts";
+import { finish } from "../../../../src/base/lib/steps.ts";
 import { consulRoutes } from "../../../../src/protocols/consul/routes.ts";
 import { pages } from "../../../../src/protocols/etcd/pages.ts";
+import { zipTexts } from "../../../../src/protocols/nacos/configurations/zip.ts";
 import { nacosRoutes } from "../../../../src/protocols/nacos/http/routes.ts";
 import { allExamples } from "../../../../src/protocols/native/docs/store-examples.ts";
 import { storeEndpoints, nativeRoutes } from "../../../../src/protocols/native/endpoints.ts";
@@ -13,16 +16,24 @@ import type { Route } from "../../../../src/serving/listeners/http/endpoint.ts";
 import type { Case, Ports } from "./case.ts";
 import { node, service } from "./shapes.ts";
 
+type Prepare = (
+  ask: (method: string, path: string, variant?: Variant) => Promise<number>,
+) => Promise<unknown>;
+
 interface Variant {
   readonly names?: Readonly<Record<string, string>>;
   readonly query?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** An object is sent as JSON. */
+  /** Text and bytes are sent as they are, and anything else as JSON. */
   readonly body?: unknown;
   /** The response is a stream. It is read until it has this text. */
   readonly until?: string;
   /** This failure comes after the work. */
   readonly status?: number;
+  /** Makes what only this request needs. */
+  readonly prepare?: Prepare;
+  /** By default it follows from the method. */
+  readonly kind?: Case["kind"];
 }
 
 interface Protocol {
@@ -33,9 +44,7 @@ interface Protocol {
   /** By the end of `METHOD path`, without the method for GET. */
   readonly variants?: Readonly<Record<string, readonly Variant[]>>;
   /** Makes what the requests name, before each of them. */
-  readonly prepare?: (
-    ask: (method: string, path: string, variant?: Variant) => Promise<number>,
-  ) => Promise<unknown>;
+  readonly prepare?: Prepare;
 }
 
 const id = "probe";
@@ -58,6 +67,8 @@ const moreNames = {
   code: "superseded",
   scope: "token",
 };
+/** A hundred configurations. */
+export const zip = finish(zipTexts(Array.from({ length: 100 }, (_, i) => [`imported/${i}.txt`, "1"])));
 const address = { host: "127.9.9.9", port: 1, ttlMs: 600_000 };
 
 export async function httpCases(ports: Ports): Promise<Case[]> {
@@ -91,11 +102,14 @@ function casesOf(name: string, protocol: Protocol, route: Protocol["routes"][num
       return path.replaceAll(/\{(\w+)\*?\}/g, (_, key: string) => all[key] ?? key);
     };
     const query = [variant.query, common.query].filter(Boolean).join("&");
-    const label = [variant.query?.slice(0, 40), ...Object.values({ ...variant.names, ...variant.headers })];
+    const label = [variant.query?.slice(0, 40), ...Object.values({ ...variant.names })];
+    label.push(variant.headers?.["accept"], variant.headers?.["accept-encoding"]);
     return {
       name: [name, method, path, ...label].filter(Boolean).join(" "),
-      isRead: method === "GET",
-      prepare: async () => prepare?.((...asked) => send(port, ...asked)),
+      kind: variant.kind ?? (method === "GET" ? "read" : "write"),
+      prepare: async () => {
+        for (const step of [prepare, variant.prepare]) await step?.((...asked) => send(port, ...asked));
+      },
       run: () => send(port, method, filled(), { body: example?.body, ...common, ...variant, query }),
     };
   });
@@ -105,6 +119,14 @@ function native(port: number): Protocol {
   const many = Array.from({ length: 1_000 }, (_, i) => ({ service, id: `batch-${i}` }));
   // The probes never reach this threshold, so their results are not counted as work of the request.
   const check = { kind: "tcp", port, intervalMs: 86_400_000, failuresBeforeCritical: 1_000 };
+  const removeToken: Prepare = (ask) => ask("DELETE", "/v1/tokens/shop", { status: 404 });
+  const ofToken: Variant = {
+    names: { name: "shop" },
+    prepare: async (ask) => {
+      await removeToken(ask);
+      await ask("POST", "/v1/tokens", { body: allExamples["addToken"]?.body });
+    },
+  };
   return {
     port,
     routes: [...nativeRoutes, ...storeEndpoints],
@@ -114,9 +136,27 @@ function native(port: number): Protocol {
       })),
       "/explain": [{ query: "zone=zone-1" }],
       "/watch": [{ until: "}}\n" }],
-      "/keys/{store}": ["etcd", "consul", "zookeeper"].map((store) => ({ names: { store } })),
+      "/keys/{store}": ["etcd", "consul", "zookeeper"].flatMap((store) =>
+        ["", "folders=true"].map((query) => ({ names: { store }, query })),
+      ),
+      "/v1/namespaces": [{}, { query: "health=true" }],
+      "/v1/history": [{}, { query: "type=expired&limit=200" }],
+      "POST /presence": [
+        { body: `${JSON.stringify({ instances: [{ service, id, incarnation: 1 }] })}\n`, until: "attached" },
+      ],
+      "DELETE /quotas/{scope}/{name}": [
+        { prepare: (ask) => ask("PUT", "/v1/quotas/token/name", { body: { instances: 1 } }) },
+      ],
+      "POST /tokens": [{ prepare: removeToken }],
+      "PATCH /tokens/{name}": [ofToken],
+      "POST /rotate": [ofToken],
+      "DELETE /tokens/{name}": [ofToken],
+      "POST /configurations/import": [
+        { query: "ifPresent=overwrite", headers: { "content-type": "application/zip" }, body: zip },
+      ],
+      "POST /restore": [{ prepare: (ask) => ask("DELETE", `/v1/configurations/all/${id}`) }],
       "POST /keys/{store}/import": [{ names: { store: "consul" } }],
-      "POST /keys/{store}/delete": [{ names: { store: "consul" } }],
+      "POST /keys/{store}/delete": [{ body: { keys: [{ key: id }] } }],
       "/value": [{ query: `key=${id}` }],
       "PUT /value": [{ query: `key=${id}` }],
       "DELETE /value": [{ query: `key=${id}` }],
@@ -125,10 +165,6 @@ function native(port: number): Protocol {
       "PUT /instances/{id}": [{ body: address }],
       "POST /renew": [{ body: {} }],
       "POST /renewals": [{ body: { renewals: many.map((key) => ({ ...key, incarnation: 1 })) } }],
-      // The example would make the member connect to a port that another program may have.
-      "POST /members": [
-        { body: { id, peerUrl: `http://127.0.0.1:${port}`, clientUrl: `http://127.0.0.1:${port}` } },
-      ],
       "POST /drain": [{ body: { waitMs: 0 } }],
       "POST /batch": [{ body: { operations: many.map((key) => ({ op: "register", ...key, ...address })) } }],
       "PUT /settings": [{ query: "timeoutMs=60000", body: { check } }, { body: { check: null } }],
@@ -186,6 +222,19 @@ function consul(port: number): Protocol {
   ];
   const session = { id: "" };
   const ofSession = [{ names: session }];
+  const agent = { names: { node: "agent" }, headers: { [agentHeader]: `${"k".repeat(32)} ${address.host}` } };
+  const claim = { Address: address.host };
+  const ofAgent = { ID: id, Name: service, Checks: [] };
+  const asAgent = (body: object): Variant[] => [
+    {
+      ...agent,
+      body,
+      prepare: async (ask) => {
+        await ask("PUT", "/v1/rollcall/claim/agent", { ...agent, body: claim });
+        await ask("PUT", "/v1/rollcall/service/agent", { ...agent, body: ofAgent });
+      },
+    },
+  ];
   return {
     port,
     routes: consulRoutes("dc1"),
@@ -195,12 +244,24 @@ function consul(port: number): Protocol {
       "PUT /check/update/{check*}": [{ body: { Status: "passing" } }],
       "PUT /maintenance/{id*}": [{ query: "enable=true" }, { query: "enable=false" }],
       "PUT /agent/maintenance": [{ query: "enable=true" }, { query: "enable=false" }],
+      "PUT /alive/{node}": asAgent({}),
+      "PUT /claim/{node}": asAgent(claim),
+      "PUT /reclaim/{node}": asAgent(claim),
+      "PUT /leave/{node}": asAgent({}),
+      "PUT /service/{node}": asAgent(ofAgent),
+      "PUT /check/{node}": asAgent({ CheckID: "disk", Status: "passing" }),
+      "PUT /changes/{node}": asAgent({ IsAlive: true }),
+      "PUT /amend/{node}": asAgent(ofAgent),
+      "/health/state/{state}": ["any", "critical"].map((state) => ({ names: { state } })),
       "PUT /catalog/register": [{ body: external }],
       "PUT /catalog/deregister": [{ body: { Node: "external" } }],
       "/catalog/services": filter('"blue" in ServiceTags'),
       "/health/service/{service*}": [...filter('"blue" in Service.Tags'), { query: "near=_agent&passing" }],
-      "/kv/{key*}": ["recurse", "keys"].map((query) => ({ names: { key: "all/" }, query })),
-      "DELETE /kv/{key*}": [{ names: { key: "some/" }, query: "recurse" }],
+      "/kv/{key*}": ["recurse", "keys", "keys&separator=/"].map((query) => ({
+        names: { key: "all/" },
+        query,
+      })),
+      "DELETE /kv/{key*}": [{}, { names: { key: "all/" }, query: "recurse", kind: "removal" }],
       "PUT /txn": [{ body: [{ KV: { Verb: "get-tree", Key: "all/" } }] }],
       "PUT /session/renew/{id}": ofSession,
       "PUT /session/destroy/{id}": ofSession,
@@ -222,6 +283,27 @@ function nacos(port: number): Protocol {
     query: one,
   }));
   const instances = `instances=${encodeURIComponent(JSON.stringify([{ ip: address.host, port: 1 }]))}`;
+  const created = "/nacos/v1/ns/service?serviceName=created";
+  const inGroup = [{ query: "groupName=all" }];
+  const checker = `clusterName=DEFAULT&checkPort=1&useInstancePort4Check=true&healthChecker={"type":"NONE"}`;
+  const ofHealth: Variant[] = [
+    { query: "healthy=true", prepare: (ask) => ask("PUT", `/nacos/v1/ns/cluster?${checker}&${query}`) },
+  ];
+  const ofNamespace: Variant[] = [
+    {
+      query: "namespace=shop&namespaceId=shop&namespaceShowName=shop",
+      prepare: (ask) =>
+        ask("POST", "/nacos/v1/console/namespaces?customNamespaceId=shop&namespaceName=shop").catch(() => {}),
+    },
+  ];
+  const form = [
+    '--zip\r\ncontent-disposition: form-data; name="file"; filename="all.zip"\r\n\r\n',
+    "\r\n--zip--\r\n",
+  ];
+  const upload = {
+    headers: { "content-type": "multipart/form-data; boundary=zip" },
+    body: Buffer.concat([Buffer.from(form[0]!), zip, Buffer.from(form[1]!)]),
+  };
   return {
     port,
     routes: nacosRoutes,
@@ -230,17 +312,37 @@ function nacos(port: number): Protocol {
       "/v1/cs/configs": [{}, ...searches],
       "/searchDetail": [{ query: "search=blur&dataId=&group=&config_detail=*forty*" }],
       "/v1/cs/history": [{ query: "search=accurate" }],
+      ...Object.fromEntries(
+        ["/cs/config", "POST /cs/config", "DELETE /cs/config", "/history/list", "/config/listener"].map(
+          (end) => [end, inGroup],
+        ),
+      ),
+      "/cs/history": [{ query: "groupName=all&nid=1", status: 404 }],
+      "/history/previous": [{ query: "groupName=all&id=1" }],
+      "POST /config/import": [{ ...upload, query: "policy=OVERWRITE" }],
+      "PUT /cluster": [{ query: checker }],
+      "PUT /health": ofHealth,
+      "PUT /health/instance": ofHealth,
+      ...Object.fromEntries(
+        ["PUT", "DELETE"].flatMap((method) =>
+          ["/namespace", "/namespaces"].map((end) => [`${method} ${end}`, ofNamespace]),
+        ),
+      ),
       "/catalog/instances": [{ query: "clusterName=DEFAULT" }],
       "PUT /metadata/batch": [{ query: instances }],
       "DELETE /metadata/batch": [{ query: instances }],
-      "POST /ns/service": [{ query: "serviceName=created" }],
-      "DELETE /ns/service": [{ query: "serviceName=created" }],
-      ...Object.fromEntries(
-        ["POST", "PUT", "DELETE"].map((method) => [
-          `${method} /v2/console/namespace`,
-          [{ query: "namespaceId=shop" }],
-        ]),
-      ),
+      "POST /ns/service": [
+        { query: "serviceName=created", prepare: (ask) => ask("DELETE", created, { status: 400 }) },
+      ],
+      "DELETE /ns/service": [
+        { query: "serviceName=created", prepare: (ask) => ask("POST", created, { status: 400 }) },
+      ],
+      "POST /v2/console/namespace": [
+        {
+          query: "namespaceId=shop",
+          prepare: (ask) => ask("DELETE", "/nacos/v2/console/namespace?namespaceId=shop").catch(() => {}),
+        },
+      ],
       "POST /listener": [{ query: `Listening-Configs=${encodeURIComponent(`${id}\x02all\x02old\x01`)}` }],
     },
     prepare: async (ask) => {
@@ -249,6 +351,9 @@ function nacos(port: number): Protocol {
     },
   };
 }
+
+/** A handshake would cost more than most requests. */
+const agent = new Agent({ keepAlive: true, timeout: 4_000 });
 
 /** Some protocols respond with 200, and have the failure in the body. */
 const failureInBody = /^\{"code":(?!"|0\b|200\b|10200\b)/;
@@ -265,7 +370,7 @@ export function send(port: number, method: string, path: string, variant: Varian
     maxHeaderSize: 2 ** 26,
   };
   return new Promise((resolve, reject) => {
-    const asked = request({ host: "127.0.0.1", agent: false, ...options }, (response) => {
+    const asked = request({ host: "127.0.0.1", agent, ...options }, (response) => {
       let [bytes, beginning] = [0, ""];
       const end = (): void => {
         const { statusCode = 0 } = response;
@@ -282,6 +387,7 @@ export function send(port: number, method: string, path: string, variant: Varian
       });
     });
     asked.setTimeout(120_000, () => asked.destroy(new Error("no response")));
-    asked.on("error", reject).end(body === undefined ? undefined : JSON.stringify(body));
+    const isRaw = typeof body === "string" || body instanceof Uint8Array;
+    asked.on("error", reject).end(isRaw ? body : JSON.stringify(body));
   });
 }
