@@ -27,7 +27,7 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
   readonly #relistBell = new Bell();
   #hasFailed = false;
   /** Counts the calls of `side.follow`, and names the last one that has listed. */
-  readonly #rounds = { begun: 0, listed: 0 };
+  readonly #attempts = { begun: 0, listed: 0 };
   /** How often the side has begun to fail. */
   outages = 0;
 
@@ -49,9 +49,9 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
 
   /** Resolves when the side has been listed anew, or for the first time. `follow` must be running. */
   async relist(signal: AbortSignal): Promise<void> {
-    const outdated = this.listing.entries === null ? 0 : this.#rounds.begun;
-    for (let endedAt = -1; this.#rounds.listed <= outdated; await sleep(clock, 20, signal)) {
-      // A round that goes on after an outage may never list, so it is ended too.
+    const outdated = this.listing.entries === null ? 0 : this.#attempts.begun;
+    for (let endedAt = -1; this.#attempts.listed <= outdated; await sleep(clock, 20, signal)) {
+      // An attempt that goes on after an outage may never list, so it is ended too.
       if (this.listing.outage !== null || endedAt === this.outages) continue;
       endedAt = this.outages;
       this.#relistBell.ring();
@@ -69,7 +69,7 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
         do await this.#relistBell.wait(relistMs, over);
         while (this.listing.outage !== null);
       };
-      this.#rounds.begun += 1;
+      this.#attempts.begun += 1;
       const startedAt = clock.now();
       try {
         await untilFirstEnds(signal, [(over) => this.side.follow(this.#listener, over), untilRelist]);
@@ -87,7 +87,7 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
   readonly #listener: Listener<Value> = {
     listed: (entries, isContinued) => {
       this.#heard(true);
-      this.#rounds.listed = this.#rounds.begun;
+      this.#attempts.listed = this.#attempts.begun;
       this.listing.listed(entries, clock.now(), isContinued);
     },
     changed: (entries, removedIds) => {

@@ -80,9 +80,9 @@ function show(message: Message | null): string {
     case "appendReply":
       return `${head} ${message.accepted ? "ok" : "no"} ${message.index}${message.accepted ? "" : `@${message.hintTerm} of ${message.previousIndex}`}`;
     case "heartbeat":
-      return `${head} r${message.round} c${message.commit} age${message.leaderAgeMs}`;
+      return `${head} r${message.broadcast} c${message.commit} age${message.leaderAgeMs}`;
     case "heartbeatReply":
-      return `${head} r${message.round} a${message.appliedIndex}${message.recovering ? " recovering" : ""}`;
+      return `${head} r${message.broadcast} a${message.appliedIndex}${message.recovering ? " recovering" : ""}`;
     case "preVote":
     case "vote":
       return `${head} last ${message.last.index}@${message.last.term}`;

@@ -47,7 +47,7 @@ export class Failover implements Members {
     const tried = new Set<Member>();
     let giveUpAtMs = performance.now() + retryForMs;
     let fallback: MemberResponse | null = null;
-    let isWorthAnotherRound = false;
+    let isWorthAnotherPass = false;
     let lastFailure = "";
     // A write to a frozen member would end as unknown, so the member must have responded just now.
     if (!isRepeatable) await within(lateMs + 1, choice.current.probe(freshProbeMs));
@@ -57,8 +57,8 @@ export class Failover implements Members {
       if (request.signal?.aborted || choice.isClosed) throw new NoResponse("The request was cancelled.");
       const member = choice.bestExcept(tried);
       if (member === undefined) {
-        if (!isWorthAnotherRound || request.isBackground) break;
-        isWorthAnotherRound = false;
+        if (!isWorthAnotherPass || request.isBackground) break;
+        isWorthAnotherPass = false;
         tried.clear();
         await sleep(pauseMs);
         continue;
@@ -82,7 +82,7 @@ export class Failover implements Members {
         if (!request.signal?.aborted && !choice.isClosed) void member.probe(0);
         if (outcome.wasSent && !isRepeatable)
           throw new NoResponse(`The outcome is unknown: the write may have taken effect. ${lastFailure}.`);
-        isWorthAnotherRound = true;
+        isWorthAnotherPass = true;
         continue;
       }
       const { status, headers, body } = outcome;
@@ -96,7 +96,7 @@ export class Failover implements Members {
         // A member says this only of a request that has changed nothing.
         const lacksLeader = body.toString().trim() === "No cluster leader";
         if (!isRepeatable && !lacksLeader) return outcome;
-        isWorthAnotherRound ||= lacksLeader;
+        isWorthAnotherPass ||= lacksLeader;
       }
       if (fallback === null || status <= fallback.status) fallback = outcome;
     } while (performance.now() < giveUpAtMs);

@@ -4,10 +4,10 @@
 export const agentTtlMs = 6_000;
 
 /** A member commits heartbeats at multiples of this time, and responds then. */
-export const heartbeatRoundMs = 500;
+export const heartbeatCommitMs = 500;
 
-/** From a response to the next heartbeat, which so arrives shortly before the fourth round. */
-export const heartbeatPauseMs = 4 * heartbeatRoundMs - 200;
+/** From a response to the next heartbeat, which so arrives shortly before the fourth commit. */
+export const heartbeatPauseMs = 4 * heartbeatCommitMs - 200;
 
 /** The agent's key, a space, and its percent-encoded address. A cloned machine has the same key. */
 export const agentHeader = "x-rollcall-agent";

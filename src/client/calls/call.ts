@@ -85,7 +85,7 @@ export async function callOne<Response extends Answer>(
   for (let attempts = 1; ; attempts += 1) {
     const target = nextTarget(service, call);
     if (target === undefined) throw ofWholeCall(call, service.nobody());
-    const isNewRound = call.tried.has(target);
+    const isNewPass = call.tried.has(target);
     call.tried.add(target);
     const result = await ask(service, call, target, attempts);
     if (result.response !== null && isGood(result)) return result.response;
@@ -98,7 +98,7 @@ export async function callOne<Response extends Answer>(
     }
     // A body that nobody reads holds its connection.
     for (const attempt of call.started) attempt.cancel();
-    if (isNewRound) {
+    if (isNewPass) {
       const pauseMs = Math.min(fullJitter(attempts, retryBounds, random), call.deadline - clock.now());
       await sleep(clock, pauseMs, request.signal);
     }

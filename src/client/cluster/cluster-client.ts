@@ -91,7 +91,7 @@ export interface ClusterClientOptions {
  */
 export const behindMsMax = 3_000;
 
-/** Waits between rounds over the members, milliseconds. */
+/** Waits between passes over the members, milliseconds. */
 const retryBounds = { firstMs: 100, maxMs: 2_000 };
 
 export class ClusterClient {
@@ -214,10 +214,10 @@ export class ClusterClient {
   /** The members that have not been asked yet are asked at once. */
   #pauseMs(failure: RegistryError, failures: number): number {
     const askedToWait = failure.retryAfterMs ?? 0;
-    const rounds = Math.floor(failures / this.members.count);
-    if (rounds === 0) return 0;
+    const passes = Math.floor(failures / this.members.count);
+    if (passes === 0) return 0;
     if (failure.status === 429) return Math.max(askedToWait, retryBounds.firstMs);
-    const pauseMs = fullJitter(rounds, retryBounds, this.random);
+    const pauseMs = fullJitter(passes, retryBounds, this.random);
     // Without a leader a response may come much sooner than the advice, which is for clients that do not
     // spread their retries.
     return failure.code === "overloaded" ? Math.max(askedToWait, pauseMs) : pauseMs;

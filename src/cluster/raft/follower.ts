@@ -230,11 +230,11 @@ export class Follower {
       { index: message.leaderCommit, asOfMs: unreadSinceMs - message.leaderAgeMs },
       log.appliedIndex,
     );
-    const { round, from } = message;
+    const { broadcast, from } = message;
     this.#node.send({
       ...this.#node.to(from),
       type: "heartbeatReply",
-      round,
+      broadcast,
       appliedIndex: log.appliedIndex,
       recovering: recovery.isRecovering,
     });

@@ -3,7 +3,7 @@
  * how old the state of each member can be (thesis §6.4).
  */
 
-import { HeartbeatRounds } from "./heartbeat-rounds.ts";
+import { HeartbeatBroadcasts } from "./heartbeat-broadcasts.ts";
 import type { RejectReason } from "./io.ts";
 import type { HeartbeatReply } from "./messages.ts";
 import type { RaftNode } from "./node.ts";
@@ -14,7 +14,7 @@ import type { Replication } from "./replication.ts";
 import { stalenessUnknownMs } from "./staleness.ts";
 
 export class Heartbeats {
-  readonly rounds = new HeartbeatRounds();
+  readonly broadcasts = new HeartbeatBroadcasts();
   readonly reads: PendingReads;
   readonly #node: RaftNode;
   readonly #replication: Replication;
@@ -35,28 +35,32 @@ export class Heartbeats {
 
   addRead(origin: ReadOrigin): void {
     this.reads.add(origin);
-    this.maybeStartReadRound();
+    this.maybeStartReadBroadcast();
   }
 
   /**
-   * One round at a time for reads; those that arrive meanwhile share the next. They wait until we know what
+   * One broadcast at a time for reads; those that arrive meanwhile share the next. They wait until we know what
    * is committed.
    */
-  maybeStartReadRound(): void {
-    if (this.#node.knowsCommits && this.reads.areWaitingForRound && !this.reads.areInFlight)
-      this.startRound();
+  maybeStartReadBroadcast(): void {
+    if (this.#node.knowsCommits && this.reads.areWaitingForBroadcast && !this.reads.areInFlight)
+      this.startBroadcast();
   }
 
-  startRound(): void {
+  startBroadcast(): void {
     const { log, nowMs, knowsCommits } = this.#node;
-    const round = this.rounds.start({ sentAtMs: nowMs, commitIndex: log.commitIndex, isProof: knowsCommits });
-    if (knowsCommits) this.reads.sendWith(round);
+    const broadcast = this.broadcasts.start({
+      sentAtMs: nowMs,
+      commitIndex: log.commitIndex,
+      isProof: knowsCommits,
+    });
+    if (knowsCommits) this.reads.sendWith(broadcast);
     // A sole voter needs no replies.
     this.#maybeConfirm();
-    for (const peer of this.#replication.peers()) this.#send(peer, round);
+    for (const peer of this.#replication.peers()) this.#send(peer, broadcast);
   }
 
-  #send(peer: Progress, round: number): void {
+  #send(peer: Progress, broadcast: number): void {
     const { commitIndex } = this.#node.log;
     this.#node.send({
       ...this.#node.to(peer.id),
@@ -64,31 +68,31 @@ export class Heartbeats {
       commit: Math.min(peer.matchIndex, commitIndex),
       leaderCommit: commitIndex,
       leaderAgeMs: this.#ageMs,
-      round,
+      broadcast,
       recoveryIndex: peer.recoveryIndex(commitIndex),
     });
   }
 
-  /** How long ago the round was sent that last proved something. */
+  /** How long ago the broadcast was sent that last proved something. */
   get #ageMs(): number {
-    const { provenAtMs } = this.rounds;
+    const { provenAtMs } = this.broadcasts;
     if (provenAtMs === null) return stalenessUnknownMs;
     return Math.min(Math.ceil(this.#node.nowMs - provenAtMs), stalenessUnknownMs);
   }
 
   onReply(peer: Progress, reply: HeartbeatReply): void {
-    if (reply.round > this.rounds.newest)
-      return this.#node.ignore(reply, "answers a round that was never sent");
+    if (reply.broadcast > this.broadcasts.newest)
+      return this.#node.ignore(reply, "answers a broadcast that was never sent");
     this.#replication.onHeartbeatReply(peer, reply);
     this.#maybeConfirm();
   }
 
   #maybeConfirm(): void {
     const { log, staleness } = this.#node;
-    const proof = this.rounds.confirm(this.#replication.quorumRound(this.rounds.newest));
+    const proof = this.broadcasts.confirm(this.#replication.quorumBroadcast(this.broadcasts.newest));
     if (proof !== null)
       staleness.learn({ index: proof.commitIndex, asOfMs: proof.sentAtMs }, log.appliedIndex);
-    this.reads.confirm(this.rounds.confirmed);
-    this.maybeStartReadRound();
+    this.reads.confirm(this.broadcasts.confirmed);
+    this.maybeStartReadBroadcast();
   }
 }

@@ -16,7 +16,7 @@
  *  7. No message leaves before the state that it depends on is durable. (In outbox.ts and node.ts: every
  *     message waits for the term.)
  *  8. The membership in force is the newest in the log, and is well formed.
- *  9. Reads wait only for rounds that were sent, and for indexes that are committed.
+ *  9. Reads wait only for broadcasts that were sent, and for indexes that are committed.
  * 10. Votes are counted by id, and a candidate has voted for itself.
  * 11. Writes are numbered in order, and no more of them are stored than were ordered.
  * 12. A leader's count of uncommitted bytes is that of the entries beyond its commit index.
@@ -63,8 +63,8 @@ function checkLeader(node: RaftNode, leader: Leader): void {
   );
   const proof = leader.heartbeats.reads.newestProof;
   assert(
-    proof === null || proof.round <= leader.heartbeats.rounds.newest,
-    "(9) reads wait for rounds that were sent",
+    proof === null || proof.broadcast <= leader.heartbeats.broadcasts.newest,
+    "(9) reads wait for broadcasts that were sent",
   );
   assert(proof === null || proof.index <= node.log.commitIndex, "(9) reads wait for committed indexes");
 }

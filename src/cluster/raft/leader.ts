@@ -77,7 +77,7 @@ export class Leader {
   /** The no-op commits the entries of earlier leaders, and lets reads know what is committed (paper §5.4.2, §8). */
   start(): void {
     this.#electionIndex = this.#append({ kind: "election", graceMs: this.#graceMs }).index;
-    this.heartbeats.startRound();
+    this.heartbeats.startBroadcast();
   }
 
   /** Sends what the steps of this turn appended, in as few messages as possible. */
@@ -120,7 +120,7 @@ export class Leader {
   #heartbeat(): void {
     this.#ticksSinceHeartbeat = 0;
     this.replication.allowRetries();
-    this.heartbeats.startRound();
+    this.heartbeats.startBroadcast();
     this.#maybeSendTimeoutNow();
   }
 
@@ -276,7 +276,7 @@ export class Leader {
     if (index <= log.commitIndex || log.termAt(index) !== term) return;
     this.#countAsCommitted(index);
     this.#node.commitTo(index);
-    this.heartbeats.maybeStartReadRound();
+    this.heartbeats.maybeStartReadBroadcast();
     this.#maybeLeaveJoint();
     if (this.#isRemovalCommitted) this.#leaveCluster();
   }

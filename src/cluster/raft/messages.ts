@@ -73,7 +73,7 @@ export interface AppendReply extends MessageHeader {
 }
 
 /**
- * Says that the leader is alive, and carries a numbered round that confirms reads (thesis §6.4). Separate
+ * Says that the leader is alive, and carries a numbered broadcast that confirms reads (thesis §6.4). Separate
  * from Append, so that it never waits behind entries.
  */
 export interface Heartbeat extends MessageHeader {
@@ -82,16 +82,16 @@ export interface Heartbeat extends MessageHeader {
   readonly commit: Index;
   /** The leader's own commit index, for measuring staleness only. */
   readonly leaderCommit: Index;
-  /** Milliseconds since the leader sent its last round that a majority confirmed. */
+  /** Milliseconds since the leader sent its last broadcast that a majority confirmed. */
   readonly leaderAgeMs: number;
-  readonly round: number;
+  readonly broadcast: number;
   /** For a recovering receiver: it has recovered once it has committed this index. 0 otherwise. */
   readonly recoveryIndex: Index;
 }
 
 export interface HeartbeatReply extends MessageHeader {
   readonly type: "heartbeatReply";
-  readonly round: number;
+  readonly broadcast: number;
   readonly appliedIndex: Index;
   readonly recovering: boolean;
 }

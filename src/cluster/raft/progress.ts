@@ -86,8 +86,8 @@ export class Progress {
   isRetryDue = false;
   /** Any reply since the last quorum check. */
   isRecentlyActive = false;
-  /** The highest heartbeat round that the follower acknowledged. */
-  ackedRound = 0;
+  /** The highest heartbeat broadcast that the follower acknowledged. */
+  ackedBroadcast = 0;
   appliedIndex: Index = 0;
   lastContactMs: number | null = null;
   /**

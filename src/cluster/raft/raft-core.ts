@@ -239,7 +239,7 @@ export class RaftCore implements Transitions {
         return node.send({
           ...head,
           type: "heartbeatReply",
-          round: 0,
+          broadcast: 0,
           appliedIndex,
           recovering: node.recovery.isRecovering,
         });

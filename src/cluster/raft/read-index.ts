@@ -3,8 +3,8 @@
  *
  * A read gets an index that covers everything committed before the read was asked for. Any member
  * that has applied that index may serve it. The leader must first prove that it still leads: it sends a
- * heartbeat round that begins after the read arrived, and waits for a quorum to acknowledge that round. The leader
- * numbers the rounds, not the caller, or an old acknowledgement with an equal number would confirm a new
+ * heartbeat broadcast that begins after the read arrived, and waits for a quorum to acknowledge that broadcast. The leader
+ * numbers the broadcasts, not the caller, or an old acknowledgement with an equal number would confirm a new
  * read.
  */
 
@@ -20,14 +20,14 @@ export type ReadOrigin =
 interface PendingRead {
   readonly origin: ReadOrigin;
   readonly deadlineTick: number;
-  /** The round that can confirm it and the commit index when that was sent; null until one is sent. */
-  proof: { readonly round: number; readonly index: Index } | null;
+  /** The broadcast that can confirm it and the commit index when that was sent; null until one is sent. */
+  proof: { readonly broadcast: number; readonly index: Index } | null;
 }
 
 /** The leader's side: reads waiting for proof. */
 export class PendingReads {
   readonly #node: RaftNode;
-  /** Oldest first, so reads with a proof, and those of lower rounds, come first. */
+  /** Oldest first, so reads with a proof, and those of lower broadcasts, come first. */
   #reads: PendingRead[] = [];
   #tick = 0;
 
@@ -39,17 +39,17 @@ export class PendingReads {
     return this.#reads.length;
   }
 
-  /** Whether some reads wait for a round that was sent. Reads that come meanwhile share the next one. */
+  /** Whether some reads wait for a broadcast that was sent. Reads that come meanwhile share the next one. */
   get areInFlight(): boolean {
     return this.#reads[0] !== undefined && this.#reads[0].proof !== null;
   }
 
-  get areWaitingForRound(): boolean {
+  get areWaitingForBroadcast(): boolean {
     return this.#reads.at(-1)?.proof === null;
   }
 
-  /** The highest round and index that a read waits for. */
-  get newestProof(): { readonly round: number; readonly index: Index } | null {
+  /** The highest broadcast and index that a read waits for. */
+  get newestProof(): { readonly broadcast: number; readonly index: Index } | null {
     return this.#reads.findLast((read) => read.proof !== null)?.proof ?? null;
   }
 
@@ -58,15 +58,15 @@ export class PendingReads {
     this.#reads.push({ origin, deadlineTick: this.#tick + this.#node.config.electionTicks, proof: null });
   }
 
-  /** A round is about to be sent: it can confirm every read that has arrived by now. */
-  sendWith(round: number): void {
-    const proof = { round, index: this.#node.log.commitIndex };
+  /** A broadcast is about to be sent: it can confirm every read that has arrived by now. */
+  sendWith(broadcast: number): void {
+    const proof = { broadcast, index: this.#node.log.commitIndex };
     for (const read of this.#reads) read.proof ??= proof;
   }
 
-  /** A quorum has acknowledged `round`, so we were the leader when it was sent. */
-  confirm(round: number): void {
-    for (let read = this.#reads[0]; read?.proof && read.proof.round <= round; read = this.#reads[0]) {
+  /** A quorum has acknowledged `broadcast`, so we were the leader when it was sent. */
+  confirm(broadcast: number): void {
+    for (let read = this.#reads[0]; read?.proof && read.proof.broadcast <= broadcast; read = this.#reads[0]) {
       this.#respond(read.origin, read.proof.index);
       this.#reads.shift();
     }

@@ -45,10 +45,10 @@ export class Replication {
     return quorumValue(this.#node.log.membership, (id) => this.#durableIndexOf(id));
   }
 
-  /** The highest heartbeat round that a quorum acknowledged. This member acknowledges each at once. */
-  quorumRound(newestRound: number): number {
+  /** The highest heartbeat broadcast that a quorum acknowledged. This member acknowledges each at once. */
+  quorumBroadcast(newestBroadcast: number): number {
     return quorumValue(this.#node.log.membership, (id) =>
-      id === this.#node.id ? newestRound : (this.#counting(id)?.ackedRound ?? 0),
+      id === this.#node.id ? newestBroadcast : (this.#counting(id)?.ackedBroadcast ?? 0),
     );
   }
 
@@ -183,7 +183,7 @@ export class Replication {
   onHeartbeatReply(peer: Progress, reply: HeartbeatReply): void {
     const { lastIndex, commitIndex } = this.#node.log;
     const makesNoProgress = reply.appliedIndex < commitIndex && reply.appliedIndex <= peer.appliedIndex;
-    peer.ackedRound = Math.max(peer.ackedRound, reply.round);
+    peer.ackedBroadcast = Math.max(peer.ackedBroadcast, reply.broadcast);
     peer.appliedIndex = reply.appliedIndex;
     if (!peer.isRetryDue) return;
     peer.isRetryDue = false;

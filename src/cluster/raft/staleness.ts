@@ -3,7 +3,7 @@
  *
  * A member that has applied `index` knows everything that was committed at `asOfMs`. Such pairs come from
  * heartbeats, which carry the leader's commit index and the age of its leadership's last proof, and on a
- * leader from its own confirmed rounds. A pair counts once its index is applied; it stays true forever, also
+ * leader from its own confirmed broadcasts. A pair counts once its index is applied; it stays true forever, also
  * under later leaders, and only grows older.
  */
 

@@ -166,11 +166,11 @@ function bodyOf(message: Message): unknown[] {
     case "appendReply":
       return [message.previousIndex, message.accepted, message.index, message.hintTerm, message.recovering];
     case "heartbeat": {
-      const { commit, leaderCommit, leaderAgeMs, round, recoveryIndex } = message;
-      return [commit, leaderCommit, leaderAgeMs, round, recoveryIndex];
+      const { commit, leaderCommit, leaderAgeMs, broadcast, recoveryIndex } = message;
+      return [commit, leaderCommit, leaderAgeMs, broadcast, recoveryIndex];
     }
     case "heartbeatReply":
-      return [message.round, message.appliedIndex, message.recovering];
+      return [message.broadcast, message.appliedIndex, message.recovering];
     case "snapshotOffer":
       return [snapshotMetaToArray(message.meta)];
     case "timeoutNow":
@@ -224,13 +224,13 @@ function readBody(code: number, fields: FieldReader): Body {
         commit: fields.integer(0),
         leaderCommit: fields.integer(0),
         leaderAgeMs: fields.integer(0),
-        round: fields.integer(0),
+        broadcast: fields.integer(0),
         recoveryIndex: fields.integer(0),
       };
     case messageCodes.heartbeatReply:
       return {
         type: "heartbeatReply",
-        round: fields.integer(0),
+        broadcast: fields.integer(0),
         appliedIndex: fields.integer(0),
         recovering: fields.boolean(),
       };

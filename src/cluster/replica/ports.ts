@@ -425,7 +425,7 @@ export interface Clock {
 }
 
 export interface Scheduler {
-  /** Runs the task in a later round of the event loop, after pending socket reads. */
+  /** Runs the task in a later turn of the event loop, after pending socket reads. */
   soon(task: () => void): void;
   /** Runs the task after at least `ms`. Returns how to cancel it. */
   after(ms: number, task: () => void): () => void;

@@ -96,7 +96,7 @@ export interface RegistryMember {
   readonly version: string;
   /** Where clients reach this member. */
   readonly clientUrl: string;
-  /** Queries on the applied state of this member. It changes only between rounds of the event loop. */
+  /** Queries on the applied state of this member. It changes only between turns of the event loop. */
   readonly registry: MachineView;
 
   leader(): NodeId | null;

@@ -120,7 +120,7 @@ export class ConsulCatalog {
         if (!byService.delete("consul")) throw unusable;
         const names = new Set([...byService.keys(), ...this.#known.keys()]);
         this.#report([...names].map((name) => [name, this.#serviceOf(name, byService.get(name))]));
-        this.#endRound();
+        this.#endPass();
       });
     } catch (error) {
       if ((error !== unusable && !(error instanceof TooLarge)) || this.#isListed) throw error;
@@ -167,7 +167,7 @@ export class ConsulCatalog {
       // All services that are gone at once, so that a mass loss is recognized.
       await this.#read([...listed.symmetricDifference(known)], signal);
       while (staying.length > 0) await this.#read(staying.splice(0, servicesPerPart), signal);
-      this.#endRound();
+      this.#endPass();
       // So that these reads do not keep Consul busy.
       await sleep(clock, Math.min(2 * (clock.now() - startedAt), 5_000), signal);
     }
@@ -209,7 +209,7 @@ export class ConsulCatalog {
   }
 
   /** After all services were read. */
-  #endRound(): void {
+  #endPass(): void {
     for (const [name, known] of this.#known) if (known === noService) this.#known.delete(name);
     const faults = [...this.#known.values()].map(({ fault }) => fault);
     if (faults.length > 0 && !faults.includes(undefined)) throw new Error(faults[0]);

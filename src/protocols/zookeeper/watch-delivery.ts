@@ -1,6 +1,6 @@
 /**
- * Sends watch events to the clients. An event first goes into the backlog, and a round in the background then sends the
- * backlog client by client. A client that waits for a response gets its events ahead of the round, so that no response
+ * Sends watch events to the clients. An event first goes into the backlog, and a pass in the background then sends the
+ * backlog client by client. A client that waits for a response gets its events ahead of the pass, so that no response
  * waits for the events of other clients.
  */
 
@@ -27,8 +27,8 @@ export class WatchDelivery {
   readonly #backlog: Backlog;
   /** Each client has been sent its events up to this position of the backlog. */
   readonly #positions = new Map<Watcher, number>();
-  #lastRound = Promise.resolve();
-  #hasLastRoundBegun = true;
+  #lastPass = Promise.resolve();
+  #hasLastPassBegun = true;
 
   constructor(own: Caller, table: WatchTable, backlog: Backlog) {
     this.#own = own;
@@ -54,16 +54,16 @@ export class WatchDelivery {
 
   /** Resolves when the present backlog has been sent to all clients. Drains wait for that. */
   sendToAll(): Promise<void> {
-    // Rounds run one after the other. A round that has yet to begin will send the present backlog too.
-    if (this.#hasLastRoundBegun) {
-      this.#hasLastRoundBegun = false;
-      this.#lastRound = this.#lastRound.then(() => ownWorkInTurns(this.#round()));
+    // Passes run one after the other. A pass that has yet to begin will send the present backlog too.
+    if (this.#hasLastPassBegun) {
+      this.#hasLastPassBegun = false;
+      this.#lastPass = this.#lastPass.then(() => ownWorkInTurns(this.#pass()));
     }
-    return this.#lastRound;
+    return this.#lastPass;
   }
 
-  *#round(): Steps<void> {
-    this.#hasLastRoundBegun = true;
+  *#pass(): Steps<void> {
+    this.#hasLastPassBegun = true;
     const { end, paths } = this.#backlog;
     for (const path of paths) {
       for (const watcher of this.#table.watchersOf(path)) {
@@ -99,7 +99,7 @@ export class WatchDelivery {
       const isOnAncestor = watchedPath !== path;
       const triggered = isOnAncestor ? persistentRecursive : triggeredBy[event];
       if (!table.has(watcher, watchedPath, triggered)) continue;
-      // This bounds the backlog: a round ends quickly once the member no longer keeps its changes.
+      // This bounds the backlog: a pass ends quickly once the member no longer keeps its changes.
       if (revision <= this.#own.view.compactedRevision) return this.#disconnect(watcher);
       if (!isOnAncestor) table.remove(watcher, path, triggered & oneTimeKinds);
       // A client gets an event once, however many of its watches the event triggers.

@@ -29,7 +29,7 @@ const trial = { seconds: 10, gainMin: 0.1 };
 const secondTrialAfterMs = 180_000;
 
 /** What a member does about one start. */
-interface Round {
+interface Effort {
   /** How many more may be moved. Clients that came after the start could choose the new member already. */
   budget: number;
   pausedUntilMs: number;
@@ -47,7 +47,7 @@ interface Trial {
 export class Spreading {
   readonly #core: Core;
   readonly #subscriptions: Subscriptions;
-  #round: Round | null = null;
+  #effort: Effort | null = null;
   /** By member, as of the last step at which all were ready. */
   #uptimesMs: ReadonlyMap<string, number> = new Map();
 
@@ -68,53 +68,56 @@ export class Spreading {
     const hasOneStarted = uptimesMs.entries().some(([id, ms]) => ms < (this.#uptimesMs.get(id) ?? Infinity));
     if (hasOneStarted) {
       const budget = movesPerSubscription * this.#subscriptions.count;
-      this.#round = { budget, pausedUntilMs: 0, hasFailed: false, trial: null };
+      this.#effort = { budget, pausedUntilMs: 0, hasFailed: false, trial: null };
     }
     this.#uptimesMs = uptimesMs;
-    if (this.#sinceStartMs > endsAfterMs) this.#round = null;
-    if (this.#round !== null && this.#sinceStartMs >= Math.max(beginsAfterMs, this.#round.pausedUntilMs))
-      this.#move(this.#round, counts);
+    if (this.#sinceStartMs > endsAfterMs) this.#effort = null;
+    if (this.#effort !== null && this.#sinceStartMs >= Math.max(beginsAfterMs, this.#effort.pausedUntilMs))
+      this.#move(this.#effort, counts);
   }
 
   get #sinceStartMs(): number {
     return Math.min(...this.#uptimesMs.values());
   }
 
-  #move(round: Round, counts: ReadonlyMap<string, number>): void {
+  #move(effort: Effort, counts: ReadonlyMap<string, number>): void {
     const own = this.#subscriptions.count;
     const average = counts.values().reduce((sum, count) => sum + count, 0) / counts.size;
     const fewest = Math.min(...counts.values());
     if (own <= average || own - fewest <= Math.max(tolerated.count, tolerated.ofAverage * average)) {
-      round.trial = null;
+      effort.trial = null;
       return;
     }
-    if (round.trial?.seconds === trial.seconds) {
-      if (!hasHelped(round.trial, counts)) return this.#pause(round, round.trial);
-      round.trial = null;
+    if (effort.trial?.seconds === trial.seconds) {
+      if (!hasHelped(effort.trial, counts)) return this.#pause(effort, effort.trial);
+      effort.trial = null;
     }
     const wanted = Math.max(eachSecond.min, Math.ceil((own - average) * eachSecond.ofExcess));
-    const moved = this.#subscriptions.move(Math.min(wanted, eachSecond.max, round.budget), this.#core.random);
+    const moved = this.#subscriptions.move(
+      Math.min(wanted, eachSecond.max, effort.budget),
+      this.#core.random,
+    );
     if (moved === 0) return;
-    if (round.trial === null) {
+    if (effort.trial === null) {
       this.#core.logger.info({ subscriptions: own, fewest }, "moving clients to other members");
-      round.trial = {
+      effort.trial = {
         emptier: new Map([...counts].filter(([, count]) => count < average)),
         seconds: 0,
         moved: 0,
       };
     }
-    round.budget -= moved;
-    round.trial.seconds += 1;
-    round.trial.moved += moved;
-    if (round.budget === 0)
+    effort.budget -= moved;
+    effort.trial.seconds += 1;
+    effort.trial.moved += moved;
+    if (effort.budget === 0)
       this.#core.logger.info({ fewest }, "stopped moving clients: the limit for one restart is reached");
   }
 
-  #pause(round: Round, { moved }: Trial): void {
+  #pause(effort: Effort, { moved }: Trial): void {
     this.#core.logger.info({ moved }, "stopped moving clients: they do not reach the emptier members");
-    round.pausedUntilMs = round.hasFailed ? Infinity : this.#sinceStartMs + secondTrialAfterMs;
-    round.hasFailed = true;
-    round.trial = null;
+    effort.pausedUntilMs = effort.hasFailed ? Infinity : this.#sinceStartMs + secondTrialAfterMs;
+    effort.hasFailed = true;
+    effort.trial = null;
   }
 }
 

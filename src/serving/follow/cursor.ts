@@ -81,7 +81,7 @@ export class Cursor {
   }
 }
 
-/** Works in rounds. A round delivers all changes that were applied before it began. */
+/** Works in passes. A pass delivers all changes that were applied before it began. */
 class Reader {
   readonly #core: Core;
   readonly #member: Pick<RegistryMember, "registry">;
@@ -93,11 +93,11 @@ class Reader {
   readonly #unfinished = new Map<Promise<void>, number>();
   readonly #waiters: (() => void)[] = [];
   #deliveredRevision: number;
-  /** The events that the member has applied since the last round began, without the events of a snapshot. */
+  /** The events that the member has applied since the last pass began, without the events of a snapshot. */
   #applied = 0;
-  /** When the oldest change was applied that no round has taken yet. */
+  /** When the oldest change was applied that no pass has taken yet. */
   #appliedAtMs: number | null = null;
-  #round: Steps<void> | null = null;
+  #pass: Steps<void> | null = null;
   #isPlanned = false;
   #sliceEndsMs = 0;
 
@@ -146,7 +146,7 @@ class Reader {
 
   get #isDone(): boolean {
     const { revision } = this.#member.registry;
-    return this.#round === null && this.#deliveredRevision === revision && this.#joining.size === 0;
+    return this.#pass === null && this.#deliveredRevision === revision && this.#joining.size === 0;
   }
 
   get #isSliceOver(): boolean {
@@ -156,16 +156,16 @@ class Reader {
   #takeTurn(): void {
     this.#isPlanned = false;
     this.#sliceEndsMs = performance.now() + sliceMs;
-    this.#round ??= this.#deliverRound();
+    this.#pass ??= this.#deliverPass();
     for (let steps = 0; steps < stepsPerSlice; steps += 1) {
-      if (this.#round.next().done === true) this.#round = null;
-      if (this.#round === null || this.#isSliceOver) break;
+      if (this.#pass.next().done === true) this.#pass = null;
+      if (this.#pass === null || this.#isSliceOver) break;
     }
     if (this.#isDone) for (const resolve of this.#waiters.splice(0)) resolve();
     this.wake();
   }
 
-  *#deliverRound(): Steps<void> {
+  *#deliverPass(): Steps<void> {
     const { revision } = this.#member.registry;
     const [missed, appliedAtMs] = [revision - this.#deliveredRevision, this.#appliedAtMs];
     // A snapshot from the leader can bring a whole window of events, too many to collect for each of thousands of filters.

@@ -18,8 +18,8 @@ export interface Selection<Change> {
   readonly consumed: readonly Consumed[];
   /** Whether all changes that wait are delivered in one call. Otherwise each revision has its own call. */
   readonly isBatched: boolean;
-  /** `round`: all events that are being delivered together with this one. */
-  changesIn(event: RegistryEvent, view: MachineView, round: readonly RegistryEvent[]): readonly Change[];
+  /** `together`: all events that are being delivered together with this one. */
+  changesIn(event: RegistryEvent, view: MachineView, together: readonly RegistryEvent[]): readonly Change[];
   /** Leaves out the changes that a limited token may not see. */
   visibleTo(rights: Rights, changes: readonly Change[]): readonly Change[];
 }

@@ -55,7 +55,7 @@ export async function writeIf(
 }
 
 /**
- * Each round of simultaneous attempts has one winner. So the losers queue up by subject, and try again one at a time.
+ * Only one of several simultaneous attempts wins. So the losers queue up by subject, and try again one at a time.
  * The first two attempts never wait. Most meet no other write, or have only lost the race to create what they all need.
  */
 export class Retries {

@@ -28,9 +28,9 @@ function describeBody(message: Message): string {
     case "appendReply":
       return describeAppendReply(message);
     case "heartbeat":
-      return ` round=${message.round} commit=${message.commit}/${message.leaderCommit}${message.recoveryIndex > 0 ? ` recoveryIndex=${message.recoveryIndex}` : ""}`;
+      return ` broadcast=${message.broadcast} commit=${message.commit}/${message.leaderCommit}${message.recoveryIndex > 0 ? ` recoveryIndex=${message.recoveryIndex}` : ""}`;
     case "heartbeatReply":
-      return ` round=${message.round} applied=${message.appliedIndex}${message.recovering ? " recovering" : ""}`;
+      return ` broadcast=${message.broadcast} applied=${message.appliedIndex}${message.recovering ? " recovering" : ""}`;
     case "snapshotOffer":
       return ` ${message.meta.id} last=${describeId(message.meta.last)}`;
     case "readIndex":

@@ -88,7 +88,7 @@ test("a member that hears of a later term becomes a follower in it (paper §5.1)
     ...stranger,
     type: "heartbeatReply",
     term: 7,
-    round: 1,
+    broadcast: 1,
     appliedIndex: 0,
     recovering: false,
   });

@@ -144,7 +144,7 @@ test("proposals beyond the limit of uncommitted bytes are refused, but a single 
   expect(propose(network, "x".repeat(1000))).toMatchObject({ kind: "proposalAppended" });
   expect(propose(network, "0123456789")).toMatchObject({ reason: "overloaded" });
   network.settle();
-  for (let round = 0; round < 3; round += 1) {
+  for (let i = 0; i < 3; i += 1) {
     expect(propose(network, "0123456789")).toMatchObject({ kind: "proposalAppended" });
     expect(propose(network, "0123456789")).toMatchObject({ kind: "proposalAppended" });
     expect(propose(network, "0123456789")).toMatchObject({ reason: "overloaded" });
@@ -234,7 +234,7 @@ test("a false message cannot use up the terms", () => {
     commit: 0,
     leaderCommit: 0,
     leaderAgeMs: 0,
-    round: 1,
+    broadcast: 1,
     recoveryIndex: 0,
   } as const;
   for (const term of [Number.MAX_SAFE_INTEGER - 1, 2 ** 32])
@@ -322,19 +322,19 @@ test("staleness is the age of the newest applied heartbeat and of the proof that
   network.tick("n1");
   network.nowMs = 1030;
   network.settle();
-  // The round was sent at 1000 and answered at 1030.
+  // The broadcast was sent at 1000 and answered at 1030.
   expect(age("n1")).toBe(30);
   network.tick("n1");
   network.tick("n1");
   network.nowMs = 1050;
   network.settle();
-  // This round left at 1030, when the newest proof was 30 ms old; it arrived at 1050.
+  // This broadcast left at 1030, when the newest proof was 30 ms old; it arrived at 1050.
   expect(age("n2")).toBe(30);
   network.nowMs = 1100;
   expect(age("n2")).toBe(80);
 });
 
-test("the rounds of a leader that has committed nothing in its term prove nothing", () => {
+test("the broadcasts of a leader that has committed nothing in its term prove nothing", () => {
   const { take } = newCore();
   const answer = (message: Message): Effect[] => take({ kind: "message", nowMs: 0, message });
   for (let i = 0; i < 10; i += 1) take({ kind: "tick", nowMs: 0, leasesExist: false });
@@ -346,13 +346,13 @@ test("the rounds of a leader that has committed nothing in its term prove nothin
     to: "n1",
     term: 2,
     type: "heartbeatReply",
-    round: 1,
+    broadcast: 1,
     appliedIndex: 0,
     recovering: false,
   });
   take({ kind: "tick", nowMs: 50, leasesExist: false });
   const beats = take({ kind: "tick", nowMs: 100, leasesExist: false });
-  const unproven = expect.objectContaining({ type: "heartbeat", round: 2, leaderAgeMs: 2_147_483_647 });
+  const unproven = expect.objectContaining({ type: "heartbeat", broadcast: 2, leaderAgeMs: 2_147_483_647 });
   expect(beats).toContainEqual({ kind: "send", message: unproven, afterSeq: 0 });
 });
 
@@ -366,13 +366,13 @@ test("a heartbeat counts for staleness only once its entries are applied", () =>
     commit: 0,
     leaderCommit: 1,
     leaderAgeMs: 10,
-    round: 1,
+    broadcast: 1,
     recoveryIndex: 0,
   };
   take({ kind: "message", nowMs: 90, message: emptyAppend });
   take({ kind: "message", nowMs: 100, message });
   expect(core.staleness(100)).toBe(2_147_483_647);
-  take({ kind: "message", nowMs: 150, message: { ...message, commit: 1, round: 2 } });
+  take({ kind: "message", nowMs: 150, message: { ...message, commit: 1, broadcast: 2 } });
   take({ kind: "applied", index: 1 });
   expect(core.staleness(200)).toBe(60);
 });
@@ -388,7 +388,7 @@ test("a member that may commit more than it has notices that its disk has lost e
     commit: 3,
     leaderCommit: 3,
     leaderAgeMs: 0,
-    round: 1,
+    broadcast: 1,
     recoveryIndex: 0,
   };
   const effects = take({ kind: "message", ...times, message: beat });
@@ -412,7 +412,7 @@ test("a heartbeat commits only what was compared with its leader's log", () => {
     commit: 1,
     leaderCommit: 1,
     leaderAgeMs: 0,
-    round: 1,
+    broadcast: 1,
     recoveryIndex: 0,
   };
   take({ kind: "message", nowMs: 100, message: beat });
@@ -423,7 +423,7 @@ test("a heartbeat commits only what was compared with its leader's log", () => {
     nowMs: 110,
     message: { ...from, type: "append", previous, entries: [], commit: 0 },
   });
-  take({ kind: "message", nowMs: 120, message: { ...beat, round: 2 } });
+  take({ kind: "message", nowMs: 120, message: { ...beat, broadcast: 2 } });
   expect(core.status.commitIndex).toBe(1);
 });
 
@@ -437,7 +437,7 @@ test("a heartbeat that waited while the process was paused is as old as the paus
     commit: 1,
     leaderCommit: 1,
     leaderAgeMs: 10,
-    round: 1,
+    broadcast: 1,
     recoveryIndex: 0,
   } as const;
   take({ kind: "message", nowMs: 2000, message: emptyAppend });
@@ -514,7 +514,7 @@ test("a recovering member commits only entries that it has compared with its lea
     commit: 2,
     leaderCommit: 2,
     leaderAgeMs: 0,
-    round: 1,
+    broadcast: 1,
     recoveryIndex: 0,
   };
   take({ kind: "message", nowMs: 0, message: heartbeat });
@@ -620,13 +620,13 @@ test("no message makes the core throw or breaks an invariant", async () => {
       commit: small,
       leaderCommit: small,
       leaderAgeMs: small,
-      round: small,
+      broadcast: small,
       recoveryIndex: small,
     }),
     fc.record({
       type: fc.constant("heartbeatReply"),
       ...head,
-      round: small,
+      broadcast: small,
       appliedIndex: small,
       recovering: boolean,
     }),

@@ -23,14 +23,14 @@ function follower() {
   };
   /** Returns the ids of the read indexes that n1 asks for. */
   const heartbeats = (count: number, leaderCommit: number): string[] => {
-    for (let round = 1; round <= count; round++)
+    for (let broadcast = 1; broadcast <= count; broadcast++)
       network.deliver({
         ...fromLeader,
         type: "heartbeat",
         commit: 0,
         leaderCommit,
         leaderAgeMs: 0,
-        round,
+        broadcast,
         recoveryIndex: 0,
       });
     return network.takeInFlight().flatMap((message) => (message.type === "readIndex" ? [message.id] : []));

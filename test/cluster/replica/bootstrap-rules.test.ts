@@ -7,7 +7,7 @@ import {
   nextStep,
   refusal,
   type OwnIdentity,
-  type Round,
+  type Poll,
 } from "../../../src/cluster/replica/bootstrap/bootstrap-rules.ts";
 
 const list = ["n1", "n2", "n3"].map((id) => ({ id, peerUrl: `http://${id}` }));
@@ -34,11 +34,11 @@ function membershipOf(...incarnations: readonly string[]): NonNullable<Bootstrap
   return { voters: members.map(({ id }) => id), outgoing: [], learners: [], members };
 }
 
-function round(
+function poll(
   own: Partial<OwnIdentity>,
   others: readonly Partial<BootstrapIdentity>[],
-  rest?: Partial<Round>,
-): Round {
+  rest?: Partial<Poll>,
+): Poll {
   return {
     own: { ...identity("n1"), ...own },
     list,
@@ -55,7 +55,7 @@ function round(
 }
 
 test("when all members are up, the founder draws a cluster id and asks them to replace the promises that it saw", () => {
-  expect(nextStep(round({}, [{}, { promisedClusterId: "old" }]))).toMatchObject({
+  expect(nextStep(poll({}, [{}, { promisedClusterId: "old" }]))).toMatchObject({
     kind: "ask",
     drawsId: true,
     questions: [{ replaces: null }, { replaces: "old" }],
@@ -63,7 +63,7 @@ test("when all members are up, the founder draws a cluster id and asks them to r
 });
 
 test("a founder that crashed continues with the id that it had promised", () => {
-  const step = nextStep(round({ promisedClusterId: "c1" }, [{ promisedClusterId: "c1" }, {}]));
+  const step = nextStep(poll({ promisedClusterId: "c1" }, [{ promisedClusterId: "c1" }, {}]));
   expect(step).toMatchObject({
     kind: "ask",
     drawsId: false,
@@ -72,7 +72,7 @@ test("a founder that crashed continues with the id that it had promised", () => 
 });
 
 test("an id only replaces promises that the founder saw before it drew the id", () => {
-  const seen = round({ promisedClusterId: "c1" }, [{ promisedClusterId: "other" }, {}]);
+  const seen = poll({ promisedClusterId: "c1" }, [{ promisedClusterId: "other" }, {}]);
   expect(nextStep(seen)).toMatchObject({ kind: "ask", drawsId: true });
   const replacedPromises = new Map([["n2", "other"]]);
   expect(nextStep({ ...seen, replacedPromises })).toMatchObject({ kind: "ask", drawsId: false });
@@ -80,7 +80,7 @@ test("an id only replaces promises that the founder saw before it drew the id", 
 
 test("the first membership has the addresses and incarnations that the members told", () => {
   const promised = { promisedClusterId: "c1" };
-  expect(nextStep(round(promised, [promised, { ...promised, incarnation: "n3-b" }]))).toEqual({
+  expect(nextStep(poll(promised, [promised, { ...promised, incarnation: "n3-b" }]))).toEqual({
     kind: "create",
     membership: membershipOf("n1-a", "n2-a", "n3-b"),
   });
@@ -88,7 +88,7 @@ test("the first membership has the addresses and incarnations that the members t
 
 test("only the first member of the list creates the cluster", () => {
   const own = identity("n2");
-  expect(nextStep(round(own, [{ memberId: "n1" }, { memberId: "n3" }]))).toEqual({
+  expect(nextStep(poll(own, [{ memberId: "n1" }, { memberId: "n3" }]))).toEqual({
     kind: "wait",
     why: "all 3 members are up: waiting for n1 to create the cluster",
   });
@@ -125,16 +125,16 @@ test.each([
   ],
   ["waits if that member does not know the membership yet", {}, { clusterId: "c1" }, { kind: "wait" }],
 ])("a member that meets one of a running cluster %s", (_, own, met, step) => {
-  expect(nextStep(round(own, [met, {}]))).toMatchObject(step);
+  expect(nextStep(poll(own, [met, {}]))).toMatchObject(step);
 });
 
 test("one answer that holds this incarnation is enough, because other members may be behind", () => {
   const behind = { ...running, membership: membershipOf("n1-old", "n2-a") };
-  expect(nextStep(round({}, [behind, { ...running, membershipIndex: 5 }]))).toMatchObject({ kind: "join" });
+  expect(nextStep(poll({}, [behind, { ...running, membershipIndex: 5 }]))).toMatchObject({ kind: "join" });
 });
 
 test("a list with members of two clusters is reported as wrong", () => {
-  const step = nextStep(round({}, [running, { ...running, clusterId: "c2" }]));
+  const step = nextStep(poll({}, [running, { ...running, clusterId: "c2" }]));
   expect(step).toMatchObject({ kind: "wait", why: expect.stringContaining("different clusters") as unknown });
 });
 
@@ -186,9 +186,9 @@ test.each([
 
 test("a founder creates nothing before it has listened, or once a member that is not listed has called", () => {
   const call = { from: "n4", clusterId: "old", incarnation: "n1-lost" };
-  expect(nextStep(round({}, [{}, {}])).kind).toBe("ask");
-  expect(nextStep(round({}, [{}, {}], { hasListened: false })).kind).toBe("wait");
-  expect(nextStep(round({}, [{}, {}], { calls: [call] }))).toEqual({ kind: "called", call });
+  expect(nextStep(poll({}, [{}, {}])).kind).toBe("ask");
+  expect(nextStep(poll({}, [{}, {}], { hasListened: false })).kind).toBe("wait");
+  expect(nextStep(poll({}, [{}, {}], { calls: [call] }))).toEqual({ kind: "called", call });
 });
 
 test("a founder joins the cluster that calls it by its present incarnation", () => {
@@ -197,7 +197,7 @@ test("a founder joins the cluster that calls it by its present incarnation", () 
     clusterId: "old",
     incarnation,
   }));
-  expect(nextStep(round({}, [], { calls }))).toEqual({ kind: "join", clusterId: "old", first: null });
+  expect(nextStep(poll({}, [], { calls }))).toEqual({ kind: "join", clusterId: "old", first: null });
 });
 
 const backup = { clusterId: "old", last: { term: 2, index: 50 }, isSurvivor: false };
@@ -221,7 +221,7 @@ test.each([
   ["the seeds are of two clusters", [survivor, null, { ...later, clusterId: "other" }], "different states"],
 ] as const)("the first member creates no cluster if %s", (_, [first, ...others], why) => {
   const step = nextStep(
-    round(
+    poll(
       { seed: first },
       others.map((seed) => ({ seed })),
     ),
@@ -230,13 +230,13 @@ test.each([
 });
 
 test("a restore goes on although one member has no restored state", () => {
-  expect(nextStep(round({ seed: backup }, [{ seed: null }, { seed: backup }])).kind).toBe("ask");
+  expect(nextStep(poll({ seed: backup }, [{ seed: null }, { seed: backup }])).kind).toBe("ask");
 });
 
 test("a member that should join says why it cannot talk to the cluster's members", () => {
   const outcome = { kind: "refused", reason: "n2 runs 1.3.0" } as const;
   const seen = [{ peer: list[1]!, outcome }];
-  expect(nextStep(round({}, [], { list: [], seen }))).toEqual({ kind: "wait", why: "n2 runs 1.3.0" });
+  expect(nextStep(poll({}, [], { list: [], seen }))).toEqual({ kind: "wait", why: "n2 runs 1.3.0" });
 });
 
 test("a member with a seed promises only to a founder that has it, wherever that is in the list", () => {
@@ -251,7 +251,7 @@ test("a member with a seed promises only to a founder that has it, wherever that
 
 test("a member joins a restored cluster as a learner, so that it cannot be elected without the state", () => {
   const founder = { clusterId: "c", membership: membershipOf("n1-a", "n2-a", "n3-a"), membershipIndex: 2 };
-  expect(nextStep(round({ promisedClusterId: "c" }, [{}, founder]))).toMatchObject({
+  expect(nextStep(poll({ promisedClusterId: "c" }, [{}, founder]))).toMatchObject({
     kind: "join",
     first: { voters: ["n3"], learners: ["n1", "n2"] },
   });
@@ -259,8 +259,8 @@ test("a member joins a restored cluster as a learner, so that it cannot be elect
 
 test("no empty cluster begins beside data that a restore has set aside, but a restored one does", () => {
   const own = { setAside: "/data/before-restore.1" };
-  expect(nextStep(round(own, [{}, {}])).kind).toBe("wait");
-  expect(nextStep(round({ ...own, seed: backup }, [{ seed: null }, { seed: null }])).kind).toBe("ask");
+  expect(nextStep(poll(own, [{}, {}])).kind).toBe("wait");
+  expect(nextStep(poll({ ...own, seed: backup }, [{ seed: null }, { seed: null }])).kind).toBe("ask");
   const asked = { clusterId: "c", founder: { id: "n1", incarnation: "n1-a" }, replaces: null, members: list };
   expect(refusal({ ...identity("n2"), ...own }, list, asked)).toContain("restore again");
   expect(refusal({ ...identity("n2"), ...own }, list, { ...asked, seed: backup })).toBeNull();
@@ -270,7 +270,7 @@ test("a restored member names the machine that was forgotten, unless the old clu
   const beside = (phase: "idle" | "working") => {
     const standing = { phase, lineage: "old", restoredAgoMs: null, idleMs: 0 };
     const old = { clusterId: "old", membership: membershipOf("n1-b", "n2-b", "n3-a"), standing };
-    return nextStep(round({ seed: backup }, [{}, old]));
+    return nextStep(poll({ seed: backup }, [{}, old]));
   };
   expect(beside("idle")).toEqual({
     kind: "wait",

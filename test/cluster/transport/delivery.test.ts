@@ -10,7 +10,7 @@ import {
   areConnected,
   heartbeat,
   introduce,
-  rounds,
+  broadcasts,
   startPeer,
   type TestPeer,
 } from "./peers.ts";
@@ -31,9 +31,9 @@ async function exchangeInOrder(one: TestPeer, other: TestPeer, count: number): P
     if (number % 7 === 0) await new Promise((resolve) => setImmediate(resolve));
   }
   await eventually("everything arrives", () => {
-    return rounds(other.handler).length >= count && appendIndexes(one.handler).length >= count;
+    return broadcasts(other.handler).length >= count && appendIndexes(one.handler).length >= count;
   });
-  expect(rounds(other.handler)).toEqual(upTo(count));
+  expect(broadcasts(other.handler)).toEqual(upTo(count));
   expect(appendIndexes(one.handler)).toEqual(upTo(count));
 }
 
@@ -136,10 +136,10 @@ test("a full queue drops its oldest messages, and the handler is told", async ()
   introduce(n1, n2);
   await eventually("both are connected", () => areConnected(n1, n2));
   // All in one turn: nothing is handed to the socket before it ends.
-  for (const round of upTo(25)) n1.network.send(heartbeat("n1", "n2", round));
+  for (const broadcast of upTo(25)) n1.network.send(heartbeat("n1", "n2", broadcast));
   expect(n1.handler.unreachables).toEqual([]);
-  await eventually("the newest arrives", () => rounds(n2.handler).includes(25));
-  expect(rounds(n2.handler)).toEqual(upTo(25).slice(15));
+  await eventually("the newest arrives", () => broadcasts(n2.handler).includes(25));
+  expect(broadcasts(n2.handler)).toEqual(upTo(25).slice(15));
   expect(n1.handler.unreachables).toEqual(["n2"]);
 });
 
@@ -209,7 +209,7 @@ test("a member that is not in the membership is answered on the streams that it 
   removed.network.setPeers([removed.member, n1.member]);
   await eventually("it is connected", () => removed.network.connection("n1").connected);
   removed.network.send(heartbeat("n4", "n1", 1));
-  await eventually("it is heard", () => rounds(n1.handler).length === 1);
+  await eventually("it is heard", () => broadcasts(n1.handler).length === 1);
   n1.network.send({ type: "removed", from: "n1", to: "n4", term: 3, membershipIndex: 8 });
   await eventually("it is answered", () => removed.handler.messages.length === 1);
   expect(removed.handler.messages[0]).toMatchObject({ type: "removed", membershipIndex: 8 });

@@ -7,7 +7,7 @@ import { messageFrame } from "../../../src/cluster/transport/wire/stream-frames.
 import { freePorts } from "../../support/machine/free-ports.ts";
 import { startChild } from "./child.ts";
 import { eventually } from "./eventually.ts";
-import { append, appendIndexes, areConnected, heartbeat, introduce, rounds, startPeer } from "./peers.ts";
+import { append, appendIndexes, areConnected, heartbeat, introduce, broadcasts, startPeer } from "./peers.ts";
 import { call, handshakeOf, headersOf, startImpostor } from "./raw.ts";
 
 test("kill -9 of a peer is noticed by the end of its stream, once", async () => {
@@ -66,7 +66,7 @@ test("a peer that restarts on the same port is connected again, and messages flo
     await eventually("both are connected again", () => areConnected(n1, n2));
     n1.network.send(heartbeat("n1", "n2", 7));
     n2.network.send(append("n2", "n1", restarts));
-    await eventually("messages flow", () => rounds(n2.handler).includes(7));
+    await eventually("messages flow", () => broadcasts(n2.handler).includes(7));
     await eventually("both ways", () => appendIndexes(n1.handler).includes(restarts));
   }
   expect(n1.handler.lost).toEqual(["n2", "n2", "n2"]);
@@ -85,13 +85,13 @@ test("messages to a peer that is down are dropped, not kept until it returns", a
   const before = n1.handler.unreachables.length;
   n1.network.send(heartbeat("n1", "n2", 1));
   await eventually("it is unreachable", () => n1.handler.unreachables.length > before);
-  for (let round = 2; round < 100; round += 1) n1.network.send(heartbeat("n1", "n2", round));
+  for (let broadcast = 2; broadcast < 100; broadcast += 1) n1.network.send(heartbeat("n1", "n2", broadcast));
   const again = await startPeer("n2", { port });
   again.network.setPeers([n1.member]);
   await eventually("n2 hears n1", () => again.network.connection("n1").connected);
   n1.network.send(heartbeat("n1", "n2", 100));
-  await eventually("it hears what is sent now", () => rounds(again.handler).includes(100));
-  expect(rounds(again.handler)).toEqual([100]);
+  await eventually("it hears what is sent now", () => broadcasts(again.handler).includes(100));
+  expect(broadcasts(again.handler)).toEqual([100]);
 });
 
 test("a peer that is removed from the membership is disconnected, and not reported as lost", async () => {
@@ -207,9 +207,9 @@ test.each(corruptions)(
       { id: "n2", incarnation: "n9-first", clientUrl: "http://c", peerUrl: url },
       healthy.member,
     ]);
-    await eventually("the stream is dialled again", () => dials === 2 && rounds(n1.handler).includes(2));
+    await eventually("the stream is dialled again", () => dials === 2 && broadcasts(n1.handler).includes(2));
     expect(n1.log.join()).toContain(said);
-    expect(rounds(n1.handler)).toEqual([1, 2]);
+    expect(broadcasts(n1.handler)).toEqual([1, 2]);
     expect(n1.handler.lost).toEqual(["n2"]);
     await eventually("the other peer is not concerned", () => n1.network.connection("n4").connected);
   },
@@ -226,7 +226,7 @@ test.each(corruptions)(
     const body = messageFrame(heartbeat("n2", "n1", 1));
     const next = await call(n1.port, { method: "POST", path: "/peer/messages", headers, body });
     expect(next.status).toBe(204);
-    expect(rounds(n1.handler)).toEqual([1]);
+    expect(broadcasts(n1.handler)).toEqual([1]);
   },
 );
 

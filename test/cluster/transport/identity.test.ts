@@ -16,7 +16,7 @@ import {
   clusterId,
   heartbeat,
   introduce,
-  rounds,
+  broadcasts,
   startPeer,
   type PeerSettings,
   type TestPeer,
@@ -26,7 +26,7 @@ import { call, handshakeOf, headersOf, startImpostor } from "./raw.ts";
 const secret = "a secret of the cluster";
 
 function heard(...peers: readonly TestPeer[]): boolean {
-  return peers.every(({ handler }) => rounds(handler).length > 0);
+  return peers.every(({ handler }) => broadcasts(handler).length > 0);
 }
 
 /** n1 dials n2, and another process answers. `sentence` is what n1 logs. */
@@ -225,8 +225,8 @@ test("members with the same secret talk", async () => {
   introduce(n1, n2);
   await eventually("both are connected", () => areConnected(n1, n2));
   n1.network.send(heartbeat("n1", "n2", 1));
-  await eventually("it arrives", () => rounds(n2.handler).length > 0);
-  expect(rounds(n2.handler)).toEqual([1]);
+  await eventually("it arrives", () => broadcasts(n2.handler).length > 0);
+  expect(broadcasts(n2.handler)).toEqual([1]);
 });
 
 test("with a secret, a message without its proof is refused before it is decoded", async () => {

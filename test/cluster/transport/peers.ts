@@ -134,7 +134,7 @@ export function areConnected(...peers: readonly TestPeer[]): boolean {
   );
 }
 
-export function heartbeat(from: NodeId, to: NodeId, round: number): Heartbeat {
+export function heartbeat(from: NodeId, to: NodeId, broadcast: number): Heartbeat {
   return {
     type: "heartbeat",
     from,
@@ -143,7 +143,7 @@ export function heartbeat(from: NodeId, to: NodeId, round: number): Heartbeat {
     commit: 0,
     leaderCommit: 0,
     leaderAgeMs: 0,
-    round,
+    broadcast,
     recoveryIndex: 0,
   };
 }
@@ -162,8 +162,8 @@ export function append(from: NodeId, to: NodeId, index: number, payloadBytes = 1
   };
 }
 
-export function rounds(handler: RecordingHandler): readonly number[] {
-  return handler.messages.flatMap((message) => (message.type === "heartbeat" ? [message.round] : []));
+export function broadcasts(handler: RecordingHandler): readonly number[] {
+  return handler.messages.flatMap((message) => (message.type === "heartbeat" ? [message.broadcast] : []));
 }
 
 export function appendIndexes(handler: RecordingHandler): readonly number[] {

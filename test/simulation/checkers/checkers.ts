@@ -17,7 +17,7 @@ import type { SimMember } from "../world/member.ts";
 import type { Endpoint } from "../world/network.ts";
 import { AgreedState } from "./agreed-state.ts";
 import { CommittedLog, type CommittedBy } from "./committed-log.ts";
-import { ReadIndexRounds } from "./read-index.ts";
+import { ReadIndexBroadcasts } from "./read-index.ts";
 import { DamageMarks } from "./damage.ts";
 import { DurableLog } from "./durable-log.ts";
 import { Elections } from "./elections.ts";
@@ -62,7 +62,7 @@ export class Checkers {
   readonly #healthChecks: HealthChecks;
   readonly #matching: LogMatching;
   readonly #memberships: MembershipSteps;
-  readonly #rounds: ReadIndexRounds;
+  readonly #broadcasts: ReadIndexBroadcasts;
   readonly #violate: Violate;
   readonly #nowMs: () => number;
   readonly #members = new Map<NodeId, SimMember>();
@@ -81,7 +81,7 @@ export class Checkers {
     const { violate } = options;
     this.#violate = violate;
     this.#nowMs = options.nowMs;
-    this.#rounds = new ReadIndexRounds(violate);
+    this.#broadcasts = new ReadIndexBroadcasts(violate);
     this.state = new AgreedState(violate);
     this.outcomes = new Outcomes(violate);
     this.leases = new Leases(violate, options.clocks);
@@ -94,7 +94,7 @@ export class Checkers {
     this.reads = new FreshReads({
       violate,
       committed: this.committed,
-      rounds: this.#rounds,
+      broadcasts: this.#broadcasts,
       slowestRate: options.slowestRate,
       delayMaxMs: options.delayMaxMs,
     });
@@ -161,14 +161,14 @@ export class Checkers {
   sending(from: SimMember, message: Message): void {
     this.damage.sending(from, message);
     this.elections.sending(from, message);
-    this.#rounds.sending(from, message, this.#nowMs());
+    this.#broadcasts.sending(from, message, this.#nowMs());
     if (message.type === "appendReply" && message.accepted)
       checkAcknowledgement(from, message, this.elections.leaderOf(message.term), this.#violate);
     checkPersistedFirst(from.id, message, this.logOf(from), from.installedIndex, this.#violate);
   }
 
   arriving(at: SimMember, message: Message): void {
-    this.#rounds.arriving(at, message, this.#nowMs());
+    this.#broadcasts.arriving(at, message, this.#nowMs());
   }
 
   refused(judge: Endpoint, other: Endpoint): void {

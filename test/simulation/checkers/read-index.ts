@@ -13,13 +13,13 @@ import type { SimMember } from "../world/member.ts";
 interface Leadership {
   readonly leader: SimMember;
   readonly term: Term;
-  /** By heartbeat round: when it was first sent. */
+  /** By heartbeat broadcast: when it was first sent. */
   readonly sentMs: Map<number, number>;
-  /** By member: when the newest round that it has answered was sent. */
+  /** By member: when the newest broadcast that it has answered was sent. */
   readonly answeredMs: Map<NodeId, number>;
 }
 
-export class ReadIndexRounds {
+export class ReadIndexBroadcasts {
   readonly #violate: Violate;
   /** The newest leadership of each member. */
   readonly #leaderships = new Map<NodeId, Leadership>();
@@ -33,15 +33,15 @@ export class ReadIndexRounds {
   sending(leader: SimMember, message: Message, nowMs: number): void {
     if (message.type !== "heartbeat") return;
     const leadership = this.#leadershipOf(leader, message.term);
-    if (leadership.sentMs.has(message.round)) return;
-    leadership.sentMs.set(message.round, nowMs);
+    if (leadership.sentMs.has(message.broadcast)) return;
+    leadership.sentMs.set(message.broadcast, nowMs);
     this.#confirm(leadership, nowMs);
   }
 
   arriving(at: SimMember, message: Message, nowMs: number): void {
     if (message.type !== "heartbeatReply") return;
     const leadership = this.#leaderships.get(at.id);
-    const sentMs = leadership?.sentMs.get(message.round);
+    const sentMs = leadership?.sentMs.get(message.broadcast);
     if (leadership?.term !== message.term || sentMs === undefined) return;
     const { answeredMs } = leadership;
     answeredMs.set(message.from, Math.max(sentMs, answeredMs.get(message.from) ?? sentMs));

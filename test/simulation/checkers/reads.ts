@@ -13,7 +13,7 @@ import type { ReadOptions } from "../../../src/cluster/replica/registry-member.t
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 import type { CommittedLog } from "./committed-log.ts";
-import type { ReadIndexRounds } from "./read-index.ts";
+import type { ReadIndexBroadcasts } from "./read-index.ts";
 
 export interface PendingRead {
   readonly index: Index;
@@ -24,7 +24,7 @@ export interface PendingRead {
 export class FreshReads {
   readonly #violate: Violate;
   readonly #committed: CommittedLog;
-  readonly #rounds: ReadIndexRounds;
+  readonly #broadcasts: ReadIndexBroadcasts;
   /** Milliseconds of the slowest clock in one millisecond of virtual time. */
   readonly #slowestRate: number;
   /** The highest age of a heartbeat when it arrives. A member cannot know this age. */
@@ -33,13 +33,13 @@ export class FreshReads {
   constructor(options: {
     readonly violate: Violate;
     readonly committed: CommittedLog;
-    readonly rounds: ReadIndexRounds;
+    readonly broadcasts: ReadIndexBroadcasts;
     readonly slowestRate: number;
     readonly delayMaxMs: () => number;
   }) {
     this.#violate = options.violate;
     this.#committed = options.committed;
-    this.#rounds = options.rounds;
+    this.#broadcasts = options.broadcasts;
     this.#slowestRate = options.slowestRate;
     this.#delayMaxMs = options.delayMaxMs;
   }
@@ -58,7 +58,7 @@ export class FreshReads {
         "linearizable read",
         `${member.id} had applied ${appliedIndex}, but ${floor.index} was committed before the read began`,
       );
-    if (consistency === "linearizable") this.#rounds.check(member, floor.askedAtMs, nowMs);
+    if (consistency === "linearizable") this.#broadcasts.check(member, floor.askedAtMs, nowMs);
     if (minRevision !== null && replica.registry.revision < minRevision)
       this.#violate(
         "minRevision",

@@ -173,8 +173,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a heartbeat sent before the read confirms it",
     file: "cluster/raft/read-index.ts",
-    find: `const proof = { round, index: this.#node.log.commitIndex };`,
-    replace: `const proof = { round: round - 1, index: this.#node.log.commitIndex };`,
+    find: `const proof = { broadcast, index: this.#node.log.commitIndex };`,
+    replace: `const proof = { broadcast: broadcast - 1, index: this.#node.log.commitIndex };`,
   },
   {
     name: "a confirmed read does not wait for the state machine",

@@ -20,9 +20,9 @@ export class SimProcess implements Clock, Scheduler {
   #backlog: (() => void)[] = [];
   #isPaused = false;
   #hasEnded = false;
-  #roundMs = 0;
-  #isRoundPlanned = false;
-  #isInRound = false;
+  #turnMs = 0;
+  #isTurnPlanned = false;
+  #isInTurn = false;
   /** How long the event loop is busy with other work before it runs a task of `soon`. */
   soonMs = 0;
 
@@ -90,7 +90,7 @@ export class SimProcess implements Clock, Scheduler {
       this.#backlog.push(task);
       return;
     }
-    if (this.#roundMs > 0 && !this.#isInRound) return this.#runInRound(task);
+    if (this.#turnMs > 0 && !this.#isInTurn) return this.#runInTurn(task);
     try {
       task();
     } catch (error) {
@@ -100,20 +100,20 @@ export class SimProcess implements Clock, Scheduler {
   }
 
   /**
-   * From now on each round of the event loop takes this long, and everything that becomes due meanwhile
+   * From now on each turn of the event loop takes this long, and everything that becomes due meanwhile
    * happens at its end. 0 for a free event loop.
    */
-  slowDown(roundMs: number): void {
-    this.#roundMs = roundMs;
-    if (roundMs === 0 && !this.#isPaused) this.#runBacklog();
+  slowDown(turnMs: number): void {
+    this.#turnMs = turnMs;
+    if (turnMs === 0 && !this.#isPaused) this.#runBacklog();
   }
 
-  #runInRound(task: () => void): void {
+  #runInTurn(task: () => void): void {
     this.#backlog.push(task);
-    if (this.#isRoundPlanned) return;
-    this.#isRoundPlanned = true;
-    this.#time.plan(this.#roundMs - (this.#time.nowMs % this.#roundMs), () => {
-      this.#isRoundPlanned = false;
+    if (this.#isTurnPlanned) return;
+    this.#isTurnPlanned = true;
+    this.#time.plan(this.#turnMs - (this.#time.nowMs % this.#turnMs), () => {
+      this.#isTurnPlanned = false;
       if (!this.#isPaused) this.#runBacklog();
     });
   }
@@ -121,9 +121,9 @@ export class SimProcess implements Clock, Scheduler {
   #runBacklog(): void {
     const backlog = this.#backlog;
     this.#backlog = [];
-    this.#isInRound = true;
+    this.#isInTurn = true;
     for (const task of backlog) this.run(task);
-    this.#isInRound = false;
+    this.#isInTurn = false;
   }
 
   pause(): void {

@@ -130,7 +130,7 @@ export class VirtualProcess implements Clock, Scheduler {
   readonly #wallOriginMs: number;
   #hasEnded = false;
   /**
-   * How long a round of the event loop takes, milliseconds. Tasks start between rounds. 0: tasks start on
+   * How long a turn of the event loop takes, milliseconds. Tasks start between turns. 0: tasks start on
    * time.
    */
   roundMs = 0;

@@ -51,7 +51,7 @@ export interface MemberResponse {
   readonly outcome: BootstrapOutcome<BootstrapIdentity>;
 }
 
-export interface Round {
+export interface Poll {
   readonly own: OwnIdentity;
   /** The `--members` list, this member included, in the operator's order; empty with `--join`. */
   readonly list: readonly BootstrapPeer[];
@@ -92,21 +92,21 @@ export type Step =
   /** The cluster does not know this member. */
   | { readonly kind: "notMember"; readonly response: BootstrapIdentity };
 
-export function nextStep(round: Round): Step {
-  const responses = round.seen.flatMap(({ outcome }) =>
+export function nextStep(poll: Poll): Step {
+  const responses = poll.seen.flatMap(({ outcome }) =>
     outcome.kind === "response" ? [outcome.response] : [],
   );
   const running = responses.filter((response) => response.clusterId !== null && !isReplaced(response));
-  if (running.length > 0) return joinRunning(round.own, running);
+  if (running.length > 0) return joinRunning(poll.own, running);
 
-  const { list, own, calls } = round;
+  const { list, own, calls } = poll;
   // The caller's membership has this very folder, so an operator has added it. The log brings the addresses.
   const added = calls.find(({ incarnation }) => incarnation === own.incarnation);
   if (added !== undefined && own.promisedClusterId === null)
     return { kind: "join", clusterId: added.clusterId, first: null };
   const [call] = calls;
   if (call !== undefined && added === undefined) return { kind: "called", call };
-  const missing = round.seen.flatMap(({ outcome }) => (outcome.kind === "response" ? [] : [outcome.reason]));
+  const missing = poll.seen.flatMap(({ outcome }) => (outcome.kind === "response" ? [] : [outcome.reason]));
   if (list.length === 0)
     return { kind: "wait", why: missing.join("; ") || "no member of the cluster answers" };
   if (missing.length > 0) {
@@ -118,8 +118,8 @@ export function nextStep(round: Round): Step {
   const why = obstacle(listed, responses);
   if (why !== null) return { kind: "wait", why };
   if (founder === own.memberId)
-    return round.hasListened
-      ? createTogether(round, responses)
+    return poll.hasListened
+      ? createTogether(poll, responses)
       : { kind: "wait", why: `listening for members of a cluster that has ${founder} already` };
   return {
     kind: "wait",
@@ -165,15 +165,15 @@ function whyNotEmpty({ memberId, setAside }: OwnIdentity): string | null {
 }
 
 /** This member is the founder, and all listed members responded and are new. */
-function createTogether(round: Round, others: readonly BootstrapIdentity[]): Step {
-  const { own, replacedPromises } = round;
+function createTogether(poll: Poll, others: readonly BootstrapIdentity[]): Step {
+  const { own, replacedPromises } = poll;
   /** It has promised something that this member did not see when it drew its cluster id. */
   const hasOtherPromise = (other: BootstrapIdentity): boolean =>
     other.promisedClusterId !== null &&
     other.promisedClusterId !== own.promisedClusterId &&
     other.promisedClusterId !== replacedPromises.get(other.memberId);
   const drawsId = own.promisedClusterId === null || others.some(hasOtherPromise);
-  const questions = round.seen.flatMap(({ peer, outcome }) => {
+  const questions = poll.seen.flatMap(({ peer, outcome }) => {
     const replaces = outcome.kind === "response" ? outcome.response.promisedClusterId : null;
     return drawsId || replaces !== own.promisedClusterId ? [{ peer, replaces }] : [];
   });

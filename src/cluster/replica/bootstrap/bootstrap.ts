@@ -1,5 +1,5 @@
 /**
- * Makes a new member part of a cluster. It asks the listed members in rounds, and does what `bootstrap-rules.ts`
+ * Makes a new member part of a cluster. It polls the listed members, and does what `bootstrap-rules.ts`
  * says, until it belongs to one. It responds to the same questions from other members, even later, while the cluster
  * runs.
  *
@@ -24,7 +24,7 @@ import {
   refusal,
   type OwnIdentity,
   type Question,
-  type Round,
+  type Poll,
   type MemberResponse,
   type Step,
 } from "./bootstrap-rules.ts";
@@ -85,10 +85,10 @@ export interface MembershipSource {
   readonly status: { readonly membership: Membership; readonly membershipIndex: Index };
 }
 
-/** Between two rounds. After `quietRoundsMax` rounds without any news, `quietIntervalMs`. */
-const roundIntervalMs = 100;
+/** Between two polls. After `quietPollsMax` polls without any news, `quietIntervalMs`. */
+const pollIntervalMs = 100;
 const quietIntervalMs = 1_000;
-const quietRoundsMax = 50;
+const quietPollsMax = 50;
 
 export class Bootstrap implements BootstrapHandler {
   readonly #options: BootstrapOptions;
@@ -100,7 +100,7 @@ export class Bootstrap implements BootstrapHandler {
   #calls: readonly ForeignCall[] = [];
   #hasListened = false;
   #reported = "";
-  #quietRounds = 0;
+  #quietPolls = 0;
   #stopped = false;
   #wake: () => void = () => {};
   #replica: MembershipSource | null = null;
@@ -148,7 +148,7 @@ export class Bootstrap implements BootstrapHandler {
     this.#hasListened = listenMs === 0;
     const cancel = this.#hasListened ? null : scheduler.after(listenMs, () => (this.#hasListened = true));
     while (!this.#stopped && this.#own.clusterId === null) {
-      const hasNews = await this.#round();
+      const hasNews = await this.#poll();
       if (!hasNews) await this.#pause();
     }
     cancel?.();
@@ -159,8 +159,8 @@ export class Bootstrap implements BootstrapHandler {
     this.#wake();
   }
 
-  /** Returns whether the next round should follow at once. */
-  async #round(): Promise<boolean> {
+  /** Returns whether the next poll should follow at once. */
+  async #poll(): Promise<boolean> {
     const { list, client, join } = this.#options;
     let peers: readonly BootstrapPeer[];
     try {
@@ -178,7 +178,7 @@ export class Bootstrap implements BootstrapHandler {
     });
     const calls = this.#options.calls().filter(({ from }) => !peers.some(({ id }) => id === from));
     if (calls.length > 0) this.#calls = calls;
-    const round: Round = {
+    const poll: Poll = {
       own: this.#own,
       list,
       seen,
@@ -186,7 +186,7 @@ export class Bootstrap implements BootstrapHandler {
       calls: this.#calls,
       hasListened: this.#hasListened,
     };
-    return this.#stopped ? false : this.#carryOut(nextStep(round));
+    return this.#stopped ? false : this.#carryOut(nextStep(poll));
   }
 
   async #carryOut(step: Step): Promise<boolean> {
@@ -298,13 +298,13 @@ export class Bootstrap implements BootstrapHandler {
     const text = JSON.stringify(state);
     if (text === this.#reported) return;
     this.#reported = text;
-    this.#quietRounds = 0;
+    this.#quietPolls = 0;
     this.#options.onState(state);
   }
 
   #pause(): Promise<void> {
-    this.#quietRounds += 1;
-    const ms = this.#quietRounds > quietRoundsMax ? quietIntervalMs : roundIntervalMs;
+    this.#quietPolls += 1;
+    const ms = this.#quietPolls > quietPollsMax ? quietIntervalMs : pollIntervalMs;
     return new Promise((resolve) => {
       if (this.#stopped) return resolve();
       const cancel = this.#options.scheduler.after(ms, resolve);

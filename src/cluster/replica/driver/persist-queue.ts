@@ -37,7 +37,7 @@ export class PersistQueue {
   #hasFailed = false;
   #temporaryFailure: StorageFailure | null = null;
   /** Counts these restarts: a job that completes late, from before a restart, is ignored. */
-  #round = 0;
+  #restarts = 0;
   #writtenAtMs: number;
 
   constructor(options: ReplicaOptions, driver: RaftDriver, measurements: Measurements) {
@@ -84,10 +84,10 @@ export class PersistQueue {
   }
 
   #start(job: PersistJob): void {
-    const round = this.#round;
+    const restarts = this.#restarts;
     const startedAtMs = this.#options.ports.clock.monotonicMs();
     job.run((failure) => {
-      if (this.#hasFailed || round !== this.#round) return;
+      if (this.#hasFailed || restarts !== this.#restarts) return;
       if (failure === null) this.#finished(job, startedAtMs);
       else this.#failed(failure);
     });
@@ -129,7 +129,7 @@ export class PersistQueue {
 
   #tryAgainLater(failure: StorageFailure): void {
     this.#temporaryFailure = failure;
-    this.#round += 1;
+    this.#restarts += 1;
     this.#options.ports.scheduler.after(this.#options.settings.diskFullRetryMs, () => {
       if (this.#hasFailed) return;
       this.#temporaryFailure = null;

@@ -1,7 +1,7 @@
 /**
  * Drives the Raft core: collects inputs, and steps them together in one turn.
  *
- * A turn runs in a later round of the event loop than its cause. So inputs that arrive together become one group of
+ * A turn runs in a later pass of the event loop than its cause. So inputs that arrive together become one group of
  * log entries, one disk write and one message to each peer. Nothing else calls the core's `step`.
  */
 

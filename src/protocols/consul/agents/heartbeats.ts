@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { aliveCheckId } from "../../../base/lib/reserved.ts";
-import { heartbeatRoundMs } from "../../../base/lib/agent-protocol.ts";
+import { heartbeatCommitMs } from "../../../base/lib/agent-protocol.ts";
 import type { Caller, Core } from "../../../serving/contract.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { isInForce } from "../../../state/common/versions.ts";
@@ -22,8 +22,8 @@ const timeoutMs = 2_000;
 /** A heartbeat is refused for a dead node, because the results of its checks may be old. The agent sends its changes first. */
 export async function heartbeat(call: ConsulCall): Promise<HttpResponse> {
   const node = await claimedNode(call, hasLivingAgent);
-  await call.caller.core.shared(Rounds).join(node.id, call);
-  // If the node was dead when the round was applied, this tells its agent.
+  await call.caller.core.shared(WaitingHeartbeats).join(node.id, call);
+  // If the node was dead when the heartbeat was applied, this tells its agent.
   await claimedNode(call, hasLivingAgent);
   return json(200, true);
 }
@@ -33,7 +33,7 @@ export function aliveReport(id: string): CheckReport {
   return { ...nodesPlace, id, incarnation: null, check: aliveCheckId, outcome: "passing", output };
 }
 
-class Rounds {
+class WaitingHeartbeats {
   readonly #own: Caller;
   #next: { readonly calls: Map<string, ConsulCall>; readonly committed: Promise<void> } | null = null;
 
@@ -51,8 +51,8 @@ class Rounds {
   }
 
   async #commit(calls: ReadonlyMap<string, ConsulCall>): Promise<void> {
-    // By the wall clock, so that the rounds of all members share their syncs.
-    await sleep(heartbeatRoundMs - (Date.now() % heartbeatRoundMs));
+    // By the wall clock, so that the commits of all members share their syncs.
+    await sleep(heartbeatCommitMs - (Date.now() % heartbeatCommitMs));
     if (this.#next?.calls === calls) this.#next = null;
     const reports = [...calls]
       .filter(([, { caller }]) => !isClientGone(caller.request))

@@ -8,27 +8,27 @@ import { checkLetsOthersLead } from "../../checkers/unfit-leader.ts";
 import type { Scenario, Setup } from "../scenario.ts";
 
 /**
- * How long one round of the event loop takes, in shortest election timeouts, if every round sends heartbeats.
+ * How long one turn of the event loop takes, in shortest election timeouts, if every turn sends heartbeats.
  * Short enough for the others to get them in time.
  */
-const roundTimeouts = 0.5;
+const turnTimeouts = 0.5;
 
 export function* slowEventLoop({ world, leader, followers }: Setup): Scenario {
   const { process } = leader;
   const term = leader.core?.term ?? 0;
   const { clockDrift, settings } = world.options;
   const { raft } = settings;
-  const roundMs = (roundTimeouts * world.unitMs) / raft.heartbeatTicks;
+  const turnMs = (turnTimeouts * world.unitMs) / raft.heartbeatTicks;
   // A leader that has just transferred its leadership need not do so again for a while, by its own clock.
   const lately = world.time.nowMs - transferPauseMs / (1 - clockDrift);
   if (process === null || followers.length === 0) return;
   try {
-    process.slowDown(roundMs);
-    // Messages that arrive in one round are handled in the next.
-    world.paused(2 * roundMs);
+    process.slowDown(turnMs);
+    // Messages that arrive in one turn are handled in the next.
+    world.paused(2 * turnMs);
     world.faulted("slow event loop", leader.id);
     const isOver = (): boolean => leader.process !== process || leader.core?.term !== term;
-    // The leader measures its delay five times, by the slowest clock. Each measurement is up to one round
+    // The leader measures its delay five times, by the slowest clock. Each measurement is up to one turn
     // late.
     if (!(yield { until: isOver, timeouts: 16 }))
       checkLetsOthersLead(leader, { by: "lag", term, sinceMs: lately }, world.violate);

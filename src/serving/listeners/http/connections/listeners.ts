@@ -1,6 +1,6 @@
 /**
- * The sockets that listen for clients. In each round of its event loop Node accepts one new connection from
- * each listening socket, however many wait. Under load, when rounds take long, a new client would wait for
+ * The sockets that listen for clients. In each turn of its event loop Node accepts one new connection from
+ * each listening socket, however many wait. Under load, when turns take long, a new client would wait for
  * seconds behind all others, even with a renewal. So several sockets listen at one port, and the kernel
  * spreads new connections over them.
  *
@@ -12,8 +12,8 @@ import { createServer, type AddressInfo, type Server } from "node:net";
 import { queueLength } from "../../../overload/accept-queues.ts";
 
 /**
- * How many connections are accepted in one round. Each costs about as much as a small request, so more would
- * only make rounds longer. Only Linux spreads the connections of one port.
+ * How many connections are accepted in one turn. Each costs about as much as a small request, so more would
+ * only make turns longer. Only Linux spreads the connections of one port.
  */
 export const listenersPerPort = process.platform === "linux" ? 8 : 1;
 
