@@ -7,7 +7,7 @@ import { z } from "zod";
 import { endingReasons } from "../base/lib/ending-reasons.ts";
 import { accessRights } from "../base/lib/access-token.ts";
 import { auditActions } from "../base/lib/audit.ts";
-import { errorCodes } from "../base/lib/errors.ts";
+import { errorCodes, errorSubcodes } from "../base/lib/errors.ts";
 import { heldCauses, holdCauses } from "../base/lib/hold-causes.ts";
 import { weaknessCauses } from "./diagnosis/tolerance.ts";
 import type { Code } from "./diagnosis/verdict.ts";
@@ -256,6 +256,7 @@ export const problem = z
   .strictObject({
     type: z.string().describe("The path of a page about this code, at any member."),
     ...errorFields,
+    subcode: z.enum(errorSubcodes).optional().describe("Tells some errors with the same `code` apart."),
     detail: z.string().describe("What went wrong, for people."),
     outcome: z
       .enum(["none", "not_applied", "unknown"])

@@ -3,6 +3,8 @@
  * happened".
  */
 
+import type { RegistryError } from "../client/errors.ts";
+
 export const exitCodes = {
   ok: 0,
   failed: 1,
@@ -21,16 +23,19 @@ export const exitCodes = {
 /** Ends a command with a message for people and an exit status. */
 export class CommandFailure extends Error {
   readonly exitCode: number;
+  /** The member's response, if a member has refused a request. */
+  readonly refusal: RegistryError | null;
 
-  constructor(exitCode: number, message: string) {
+  constructor(exitCode: number, message: string, refusal: RegistryError | null = null) {
     super(message);
     this.name = "CommandFailure";
     this.exitCode = exitCode;
+    this.refusal = refusal;
   }
 
   /** The same failure, as one of many. */
   about(name: string): CommandFailure {
-    return new CommandFailure(this.exitCode, `${name}: ${this.message}`);
+    return new CommandFailure(this.exitCode, `${name}: ${this.message}`, this.refusal);
   }
 }
 

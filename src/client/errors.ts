@@ -4,7 +4,7 @@
  * The caller's own abort is not such an error. An aborted call rejects with `signal.reason`, as `fetch` does.
  */
 
-import type { ErrorCode, FieldError, Outcome } from "../base/lib/errors.ts";
+import type { ErrorCode, ErrorSubcode, FieldError, Outcome } from "../base/lib/errors.ts";
 
 /**
  * The codes with which the registry responds, and four that only the client uses: `unreachable` (no connection
@@ -14,6 +14,7 @@ import type { ErrorCode, FieldError, Outcome } from "../base/lib/errors.ts";
 export type RegistryErrorCode = ErrorCode | "unreachable" | "timeout" | "no_instances" | "closed";
 
 export interface RegistryErrorDetails {
+  readonly subcode?: ErrorSubcode | null;
   /** HTTP status of the response; null when there was none. */
   readonly status?: number | null;
   readonly detail?: string;
@@ -30,6 +31,8 @@ export interface RegistryErrorDetails {
 /** The message starts with the code in brackets, because many tools show nothing but the message. */
 export class RegistryError extends Error {
   readonly code: RegistryErrorCode;
+  /** Tells some errors with the same code apart. */
+  readonly subcode: ErrorSubcode | null;
   readonly status: number | null;
   /** The message without code, request and member. */
   readonly detail: string;
@@ -46,6 +49,7 @@ export class RegistryError extends Error {
     super(`[${code}] ${message}`, details.cause === undefined ? undefined : { cause: details.cause });
     this.name = "RegistryError";
     this.code = code;
+    this.subcode = details.subcode ?? null;
     this.status = details.status ?? null;
     this.detail = details.detail ?? message;
     this.outcome = details.outcome ?? "none";
@@ -62,7 +66,7 @@ export class RegistryError extends Error {
     const { code, status, detail, retryable, retryAfterMs, requestId, server, errors, cause } = this;
     const message = this.message.slice(`[${code}] `.length);
     const details = { status, detail, outcome, retryable, retryAfterMs, requestId, server, errors, cause };
-    return new RegistryError(code, message, details);
+    return new RegistryError(code, message, { ...details, subcode: this.subcode });
   }
 }
 
@@ -75,6 +79,7 @@ export interface FailedResponse {
 
 interface Problem {
   readonly code?: unknown;
+  readonly subcode?: unknown;
   readonly detail?: unknown;
   readonly title?: unknown;
   readonly retryable?: unknown;
@@ -95,13 +100,21 @@ export function errorFromResponse(
   const outcome = isOutcome(problem.outcome) ? problem.outcome : outcomeOf(response.status, isWrite);
   const said = [problem.detail, problem.title].find((text) => typeof text === "string");
   const detail = said ?? strangerIn(response);
+  const subcode = subcodeOf(problem);
   // A member sends this 429 in place of a 401, and only for a wrong token. Our own retries soon reach its limit.
-  if (response.status === 429 && detail.startsWith("Too many wrong tokens")) {
+  if (response.status === 429 && subcode === "too_many_wrong_tokens") {
     const why = `This cluster does not accept the token. ${detail}`;
-    const body = JSON.stringify({ ...problem, code: "unauthenticated", retryable: false, detail: why });
+    const body = JSON.stringify({
+      ...problem,
+      code: "unauthenticated",
+      subcode,
+      retryable: false,
+      detail: why,
+    });
     return errorFromResponse({ ...response, status: 401, body }, asked, server, isWrite);
   }
   return new RegistryError(code, `${asked} at ${server}: ${detail}`, {
+    subcode,
     status: response.status,
     detail,
     outcome,
@@ -115,6 +128,20 @@ export function errorFromResponse(
     server,
     errors: Array.isArray(problem.errors) ? (problem.errors as FieldError[]) : [],
   });
+}
+
+/** A member of 1.4.0 sends no subcode. These are the beginnings of its sentences. */
+const sentencesOf140: readonly (readonly [string, ErrorSubcode])[] = [
+  ["This needs a token.", "token_missing"],
+  ["This login has ended.", "login_ended"],
+  ["Too many wrong tokens", "too_many_wrong_tokens"],
+  ["There is no endpoint ", "no_endpoint"],
+];
+
+export function subcodeOf({ subcode, detail }: Problem): ErrorSubcode | null {
+  if (typeof subcode === "string") return subcode as ErrorSubcode;
+  if (typeof detail !== "string") return null;
+  return sentencesOf140.find(([start]) => detail.startsWith(start))?.[1] ?? null;
 }
 
 /** What responds instead of a member: often a proxy. */

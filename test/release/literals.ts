@@ -16,6 +16,7 @@ const ignoredFiles = [
   "machine/record-keys",
   "machine/versions",
   "common/due-heap",
+  "common/wording",
   "keyspace/sorted-keys",
   "registry/query",
   "lib/message-pack",

@@ -2,7 +2,7 @@
 
 /** The machine is there, and no process listens. */
 export const connectionRefused = "connection refused";
-export const closedByOtherSide = "closed by the other side";
+const closedByOtherSide = "closed by the other side";
 export const unknownAuthority = "its certificate is signed by an unknown CA";
 
 const reasons: Readonly<Record<string, string>> = {
@@ -30,6 +30,10 @@ export function connectionFailure(error: unknown): string {
   };
   if (isPlainResponse(error)) return "it answers without TLS; its address begins with http://";
   return reasons[code] ?? message;
+}
+
+export function isClosedByOtherSide(error: { readonly code?: string | undefined }): boolean {
+  return reasons[error.code ?? ""] === closedByOtherSide;
 }
 
 /** Whether the other side has responded without TLS. */

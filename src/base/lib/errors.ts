@@ -29,6 +29,18 @@ export const errorCodes = [
 
 export type ErrorCode = (typeof errorCodes)[number];
 
+/** Tells errors of one code apart, where a caller reacts differently to them. A message is only for people. */
+export const errorSubcodes = [
+  "token_missing",
+  "login_ended",
+  "too_many_wrong_tokens",
+  "no_endpoint",
+  "quota",
+  "idempotency_key_reused",
+] as const;
+
+export type ErrorSubcode = (typeof errorSubcodes)[number];
+
 /**
  * The outcome of a write. `none`: it was a read. `not_applied`: it has not and will not take effect. `unknown`: it
  * may yet; ask again with the same idempotency key.
@@ -42,6 +54,7 @@ export interface FieldError {
 }
 
 export interface ErrorDetails {
+  readonly subcode?: ErrorSubcode | null;
   readonly outcome?: Outcome;
   /** How long a client should wait before it tries again, milliseconds. */
   readonly retryAfterMs?: number;
@@ -56,6 +69,7 @@ export interface ErrorDetails {
  */
 export class RollcallError extends Error {
   readonly code: ErrorCode;
+  readonly subcode: ErrorSubcode | null;
   readonly outcome: Outcome;
   readonly retryAfterMs: number | null;
   readonly errors: readonly FieldError[];
@@ -65,6 +79,7 @@ export class RollcallError extends Error {
     super(message, { cause: details.cause });
     this.name = "RollcallError";
     this.code = code;
+    this.subcode = details.subcode ?? null;
     this.outcome = details.outcome ?? (code === "commit_timeout" ? "unknown" : "not_applied");
     this.retryAfterMs = details.retryAfterMs ?? null;
     this.errors = details.errors ?? [];
@@ -75,8 +90,9 @@ export class RollcallError extends Error {
 /** The failure of a request that has already written some of its parts, so it must not say `not_applied`. */
 export function partlyApplied(error: unknown): unknown {
   if (!(error instanceof RollcallError)) return error;
-  const { code, message, retryAfterMs } = error;
+  const { code, subcode, message, retryAfterMs } = error;
   return new RollcallError(code, message, {
+    subcode,
     outcome: "unknown",
     ...(retryAfterMs !== null && { retryAfterMs }),
   });

@@ -19,6 +19,3 @@ export function authorInWords(token: string | null, person: Person | undefined):
 
 /** Begins the secret of every login. It tells a member that an unknown secret is a login that has ended. */
 export const loginPrefix = "rollcall_login_";
-
-/** Begins the refusal of such a secret. */
-export const loginEnded = "This login has ended.";

@@ -103,8 +103,9 @@ async function drain({ api }: Context, name: InstanceName, options: Options): Pr
   const send = (until: string | undefined): Promise<Drained> =>
     api.write("POST", `${instancePath(name)}/drain`, { reason: options.reason, until, waitMs }, { waitMs });
   return send(options.until).catch((error: unknown) => {
-    if (!(error instanceof CommandFailure && error.message.includes("until is not a known field")))
-      throw error;
+    // The flag takes only valid values, so a member that refuses the field does not know it.
+    const faults = error instanceof CommandFailure ? (error.refusal?.errors ?? []) : [];
+    if (!faults.some(({ pointer }) => pointer === "/until")) throw error;
     // A deployment needs one command that works before, during and after the upgrade.
     if (options.until === "restart") return send(undefined);
     throw new CommandFailure(

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { Json } from "../../api/types.ts";
-import { loginEnded, loginPrefix } from "../../base/lib/person.ts";
+import { loginPrefix } from "../../base/lib/person.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { savedSecret, saveSecret } from "../access/saved-logins.ts";
@@ -23,7 +23,7 @@ export function define(command: Command): void {
       printDone("The login has ended.", ended, [ended.person]);
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;
-      if (error.message.includes(loginEnded))
+      if (error.refusal?.subcode === "login_ended")
         return printDone("The login had ended already.", { person: null }, []);
       throw new CommandFailure(
         error.exitCode,

@@ -40,7 +40,7 @@ async function undrain({ api }: Context, name: InstanceName): Promise<Json<"chan
     .write<Json<"changedInstance">>("DELETE", `${instancePath(name)}/drain`)
     .catch((error: unknown) => {
       // A member of 1.4.0 ends a drain with a patch.
-      if (!(error instanceof CommandFailure && error.message.includes("does not take DELETE"))) throw error;
+      if (!(error instanceof CommandFailure && error.refusal?.code === "method_not_allowed")) throw error;
       return api.write<Json<"changedInstance">>("PATCH", instancePath(name), { status: "up" });
     });
   const { status, override } = response.instance;

@@ -190,15 +190,16 @@ export function failureOf(
     return new CommandFailure(exitCodes.unavailable, `${problem} ${advice}`);
   }
   // A script would take the status of "not found" to mean that there is no such data.
-  if (error.detail.startsWith("There is no endpoint "))
+  if (error.subcode === "no_endpoint")
     return new CommandFailure(
       exitCodes.failed,
       `${server} runs an older release, which does not know this request. To see which: ${rollcall} status`,
+      error,
     );
   // A wrong request is refused by every member, so only other errors name the member.
   const whose = status >= 500 || requestId === null ? `${server}: ` : "";
   const where = status === 500 && requestId !== null ? ` (request id ${requestId})` : "";
-  return new CommandFailure(exitCodeOf(status, outcome), `${whose}${refusalInWords(error)}${where}`);
+  return new CommandFailure(exitCodeOf(status, outcome), `${whose}${refusalInWords(error)}${where}`, error);
 }
 
 async function decompressed({ headers, body }: StreamResponse): Promise<AsyncIterable<Uint8Array>> {

@@ -2,7 +2,6 @@
 
 import { exactTime } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import { loginEnded } from "../../base/lib/person.ts";
 import { RegistryError } from "../../client/errors.ts";
 
 /** The flag that gives each field of a body, or each parameter of a query, its value. */
@@ -41,19 +40,19 @@ const sameNames = new Set(
   ),
 );
 
-export function refusalInWords({ errors, detail }: RegistryError): string {
+export function refusalInWords({ errors, detail, subcode }: RegistryError): string {
   // The detail repeats the first error.
   if (errors.length > 0)
     return errors.map((error) => `${nameOf(error.pointer)} ${withTimes(error)}`).join("\n");
-  return detailInFlags(detail);
+  return detailInFlags(detail, subcode);
 }
 
 /** For the `detail` of a problem document. */
-export function detailInFlags(detail: string): string {
-  if (detail.includes("Authorization: Bearer"))
+export function detailInFlags(detail: string, subcode: RegistryError["subcode"]): string {
+  if (subcode === "token_missing")
     return `This needs a token. Give it with --token, or in ROLLCALL_TOKEN. If the cluster has an issuer, run ${rollcall} login.`;
-  if (detail.startsWith(loginEnded))
-    return `${loginEnded} Run ${rollcall} login, or ${rollcall} logout to go on without one.`;
+  if (subcode === "login_ended")
+    return `This login has ended. Run ${rollcall} login, or ${rollcall} logout to go on without one.`;
   // The state machine stores its refusals for repeated writes, so members of all releases must word them alike.
   const worded = detail.replace(
     "has 1 instances; it can be removed when they are",

@@ -6,7 +6,7 @@
 import type { Cluster } from "../../api/types.ts";
 import { problemsOf, type Survey, type View } from "../../api/diagnosis/cluster.ts";
 import { isSuccessor } from "../../api/diagnosis/two-clusters.ts";
-import { strangerIn } from "../../client/errors.ts";
+import { strangerIn, subcodeOf } from "../../client/errors.ts";
 import { TransportError, type MemberResponse } from "../../client/cluster/transport.ts";
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";
 import { detailInFlags } from "./refusals.ts";
@@ -56,7 +56,8 @@ export async function viewFrom(
       const clockMs = clockIn(response, (askedAtMs + Date.now()) / 2);
       return Number.isNaN(clockMs) ? view : { ...view, clockMs };
     }
-    const why = typeof body.detail === "string" ? detailInFlags(body.detail) : strangerIn(response);
+    const why =
+      typeof body.detail === "string" ? detailInFlags(body.detail, subcodeOf(body)) : strangerIn(response);
     return { url, cluster: null, why, kind: "refused", status };
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;

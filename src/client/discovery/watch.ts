@@ -151,13 +151,15 @@ export async function* linesOf(body: AsyncIterable<Buffer>, heard: () => void): 
     const text = decoder.decode(chunk, { stream: true });
     rest += text;
     if (rest.length > responseBytesMax)
-      throw new Error(`a line is longer than ${responseBytesMax} characters`);
+      throw new LineTooLong(`a line is longer than ${responseBytesMax} characters`);
     if (!text.includes("\n")) continue;
     const lines = rest.split("\n");
     rest = lines.pop() ?? "";
     for (const line of lines) if (line.trim() !== "") yield line;
   }
 }
+
+export class LineTooLong extends Error {}
 
 function asRegistryError(error: unknown, server: string): RegistryError {
   if (error instanceof RegistryError) return error;

@@ -9,7 +9,11 @@ import { request as httpRequest, Agent, type ClientRequest, type IncomingMessage
 import { Agent as TlsAgent, request as httpsRequest, type AgentOptions } from "node:https";
 import { isIP, type LookupFunction } from "node:net";
 import { createSecureContext, type SecureContext } from "node:tls";
-import { connectionFailure, isPlainResponse } from "../../base/lib/connection-failure.ts";
+import {
+  connectionFailure,
+  isClosedByOtherSide,
+  isPlainResponse,
+} from "../../base/lib/connection-failure.ts";
 import { withoutBrackets } from "../../base/lib/host-and-port.ts";
 import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
 import type { Authenticator } from "./authenticator.ts";
@@ -74,6 +78,8 @@ export interface DialFailure {
   readonly kind: "unreached" | "refused" | "notReady" | "broken" | "distrusted";
   /** Such as "n2 at 127.0.0.1:7502 cannot be reached: connection refused". */
   readonly reason: string;
+  /** Only if the other side closed the connection, the peer secrets differ, or this member needs a certificate. */
+  readonly code?: "closed" | "secret" | "certificate" | undefined;
   /** The address that was dialled. */
   readonly url: string;
   /** The connection was not new, so the peer may just have closed it. A second attempt is worthwhile. */
@@ -146,7 +152,12 @@ export class Dialer {
         callbacks,
       );
     if (this.#tls === null && address.isTlsOnly)
-      return notDialled(target, `its address is ${target.url}, and ${needsCertificate}`, callbacks);
+      return notDialled(
+        target,
+        `its address is ${target.url}, and ${needsCertificate}`,
+        callbacks,
+        "certificate",
+      );
     if (this.#fallback === null) return this.#send(question, address, this.#tls, callbacks);
     return this.#askWithFallback(this.#fallback, question, address, callbacks);
   }
@@ -243,7 +254,11 @@ export class Dialer {
     let cancelled: string | null = null;
     let decided = false;
 
-    const fail = (kind: DialFailure["kind"], reason: string, tooOld?: Handshake): void => {
+    const fail = (
+      kind: DialFailure["kind"],
+      reason: string,
+      facts: Pick<DialFailure, "code" | "tooOld"> = {},
+    ): void => {
       if (decided) return;
       decided = true;
       clearTimeout(timer);
@@ -255,7 +270,7 @@ export class Dialer {
         url: question.target.url,
         reusedConnection: request.reusedSocket,
         isOfTls: isInTlsSetup && cancelled === null,
-        ...(tooOld && { tooOld }),
+        ...facts,
       });
     };
     const cancel = (reason: string): void => {
@@ -277,7 +292,12 @@ export class Dialer {
     request.on("error", (error: NodeJS.ErrnoException) => {
       const why = cancelled ?? this.#inWords(error);
       if (connected) fail("broken", `the connection to ${name} broke: ${why}`);
-      else fail("unreached", `${name} cannot be reached: ${why}`);
+      else
+        fail(
+          "unreached",
+          `${name} cannot be reached: ${why}`,
+          isClosedByOtherSide(error) ? { code: "closed" } : {},
+        );
     });
     request.on("response", (response) => {
       clearTimeout(timer);
@@ -288,7 +308,7 @@ export class Dialer {
       const responder = this.#provenResponder(response, nonce);
       if (typeof responder !== "string" && whyTooOld(responder) !== null) {
         response.destroy();
-        return fail("refused", `${name} ${whyTooOld(responder)}`, responder);
+        return fail("refused", `${name} ${whyTooOld(responder)}`, { tooOld: responder });
       }
       const ok = response.statusCode === 200 || response.statusCode === 204;
       if (!ok) return this.#readRefusal(response, name, fail);
@@ -299,7 +319,12 @@ export class Dialer {
           : (checkResponder(responder, this.#self(), expected) ?? responder);
       if (typeof checked === "string") {
         response.destroy();
-        return fail("distrusted", `${name} is not the expected member: ${checked}`);
+        const lacksProof = typeof responder === "string" && readHandshake(response.headers) !== null;
+        return fail(
+          "distrusted",
+          `${name} is not the expected member: ${checked}`,
+          lacksProof ? { code: "secret" } : {},
+        );
       }
       decided = true;
       callbacks.onResponse(response, checked);
@@ -336,15 +361,16 @@ export class Dialer {
   #readRefusal(
     response: IncomingMessage,
     name: string,
-    fail: (kind: DialFailure["kind"], reason: string) => void,
+    fail: (kind: DialFailure["kind"], reason: string, facts?: Pick<DialFailure, "code">) => void,
   ): void {
     const status = response.statusCode ?? 0;
     readBody(response, { bytesMax: refusalBytesMax, timeoutMs: refusalTimeoutMs }, (failure, body) => {
       if (failure !== null) response.destroy();
-      const detail = failure === null ? readDetail(body) : null;
-      const why = detail ?? `status ${status}, without a reason`;
-      if (status >= 400 && status < 500) fail("refused", `refused by ${name}: ${why}`);
-      else if (status === 503 && detail !== null) fail("notReady", `refused by ${name}: ${why}`);
+      const refusal = failure === null ? refusalIn(body) : null;
+      const why = refusal?.detail ?? `status ${status}, without a reason`;
+      if (status >= 400 && status < 500)
+        fail("refused", `refused by ${name}: ${why}`, refusal === null ? {} : credentialIn(refusal));
+      else if (status === 503 && refusal !== null) fail("notReady", `refused by ${name}: ${why}`);
       else fail("broken", `${name} answered with an error: ${why}`);
     });
   }
@@ -385,23 +411,42 @@ function parseAddress(url: string): Address | null {
   };
 }
 
-function notDialled({ id, url }: DialTarget, why: string, callbacks: DialCallbacks): PendingDial {
+function notDialled(
+  { id, url }: DialTarget,
+  why: string,
+  callbacks: DialCallbacks,
+  code?: DialFailure["code"],
+): PendingDial {
   const reason = `${id} cannot be reached: ${why}`;
   setImmediate(() =>
-    callbacks.onFailure({ kind: "unreached", reason, url, reusedConnection: false, isOfTls: false }),
+    callbacks.onFailure({ kind: "unreached", reason, code, url, reusedConnection: false, isOfTls: false }),
   );
   return { cancel: () => {} };
 }
 
-/** The reason in the body of a refusal, made safe for a log line; null if there is none. */
-function readDetail(body: Buffer): string | null {
+interface RefusalBody {
+  readonly code: unknown;
+  /** Made safe for a log line. */
+  readonly detail: string;
+}
+
+/** Null if the body gives no reason. */
+function refusalIn(body: Buffer): RefusalBody | null {
   try {
-    const parsed: unknown = JSON.parse(body.toString("utf8"));
-    const detail = typeof parsed === "object" && parsed !== null && "detail" in parsed ? parsed.detail : null;
-    return typeof detail === "string" ? detail.replace(/\p{Cc}/gu, " ").slice(0, reasonCharactersMax) : null;
+    const { code, detail } = JSON.parse(body.toString("utf8")) as Record<string, unknown>;
+    if (typeof detail !== "string") return null;
+    return { code, detail: detail.replace(/\p{Cc}/gu, " ").slice(0, reasonCharactersMax) };
   } catch {
     return null;
   }
+}
+
+/** The credential that a refusal asks for, if any. */
+function credentialIn({ code, detail }: RefusalBody): Pick<DialFailure, "code"> {
+  if (code === "tls_only") return { code: "certificate" };
+  if (code !== "unauthenticated") return {};
+  // A member of 1.4.0 has this code for both refusals.
+  return { code: detail.startsWith("it accepts only TLS") ? "certificate" : "secret" };
 }
 
 type Addresses = readonly LookupAddress[];

@@ -152,7 +152,7 @@ export class PeerServer {
     const timer = setTimeout(() => socket.destroy(), serverOptions.headersTimeout);
     socket.once("close", () => clearTimeout(timer));
     const body = JSON.stringify({
-      code: "unauthenticated",
+      code: "tls_only",
       detail: `it accepts only TLS, and ${needsCertificate}`,
     });
     const head = `HTTP/1.1 403 Forbidden\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\nconnection: close`;

@@ -1,7 +1,7 @@
 /** Opens a new connection to a peer as a restarted process would, and says why that fails. */
 
 import { X509Certificate } from "node:crypto";
-import { closedByOtherSide, connectionFailure } from "../../base/lib/connection-failure.ts";
+import { connectionFailure } from "../../base/lib/connection-failure.ts";
 import { hostOfUrl } from "../../base/lib/host-and-port.ts";
 import { readBody } from "../../base/net/read-body.ts";
 import type { Member } from "../raft/types.ts";
@@ -103,13 +103,10 @@ export class PeerProbe {
   }
 }
 
-/** The words of a refusal are the same in all releases. Its code does not tell a secret from a certificate. */
-function causeOf({ kind, reason, isOfTls }: DialFailure): ProbeFailure["cause"] {
+function causeOf({ kind, code, isOfTls }: DialFailure): ProbeFailure["cause"] {
   // A proxy without a member behind it closes the connection before the handshake is over.
-  if (isOfTls)
-    return kind === "unreached" && reason.endsWith(closedByOtherSide) ? "connection" : "certificate";
-  if (reason.includes("peer secret")) return "secret";
-  if (reason.includes("certificate")) return "certificate";
+  if (isOfTls) return kind === "unreached" && code === "closed" ? "connection" : "certificate";
+  if (code === "secret" || code === "certificate") return code;
   return kind === "refused" || kind === "distrusted" ? "refused" : "connection";
 }
 

@@ -1,5 +1,6 @@
 /** Keys in etcd or at Rollcall's etcd port, through JSON: https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/ */
 
+import { LineTooLong } from "../../client/discovery/watch.ts";
 import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
 import { z } from "zod";
@@ -43,7 +44,7 @@ const watchLine = z.object({
 /** etcd limits a page only by its keys, and the gateway of early 3.4 releases passes on at most 4 MiB. */
 const pages = { firstKeys: 200, keysMax: 5_000, chars: 3 * 1024 * 1024 };
 /** The words of gRPC, and of our own limit for a line of a watch. */
-const oversized = /message larger than max|a line is longer than/;
+const oversized = /message larger than max/;
 /** A read shows this often that the cluster is there. */
 const probeMs = 2_000;
 /** A watch that a firewall has dropped looks like an idle one. So each watch is replaced after this time. */
@@ -233,7 +234,7 @@ export class EtcdSide implements KeySide {
         async (over) => {
           await this.#watch(followed, listener, over).catch((error: unknown) => {
             // The next watch would fail at the same events. Only a new list gets past them, as after a compaction.
-            if (!oversized.test(reasonOf(error))) throw error;
+            if (!(error instanceof LineTooLong) && !oversized.test(reasonOf(error))) throw error;
           });
           isCompacted = true;
         },

@@ -42,6 +42,7 @@ export function notAllowed({ token, rights }: Identity, lacks: string): Rollcall
     return new RollcallError(
       "unauthenticated",
       "This needs a token. In HTTP, send `Authorization: Bearer TOKEN`. The manual says how other protocols send it.",
+      { subcode: "token_missing" },
     );
   const who = token?.name === anonymousName ? "A request without a token" : `The token "${token?.name}"`;
   return new RollcallError("forbidden", `${who} ${lacks}. It may ${rights.words}.`);

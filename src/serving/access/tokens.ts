@@ -10,7 +10,7 @@ import { hash } from "node:crypto";
 import { grantsOf, type AccessToken } from "../../base/lib/access-token.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { loginEnded, loginPrefix } from "../../base/lib/person.ts";
+import { loginPrefix } from "../../base/lib/person.ts";
 import type { ProtocolTraits } from "../../base/lib/protocol-traits.ts";
 import { Anonymous } from "./anonymous.ts";
 import type { Credentials, Identity } from "./identity.ts";
@@ -131,7 +131,9 @@ export class Tokens {
         "An access token from Nacos' login works only for Nacos' API, and only until it or its token ends. Log in again.",
       );
     if (token.startsWith(loginPrefix))
-      return new RollcallError("unauthenticated", `${loginEnded} Log in again.`);
+      return new RollcallError("unauthenticated", "This login has ended. Log in again.", {
+        subcode: "login_ended",
+      });
     const expired = this.#storedTokens?.withDigest(hash("sha256", token)) ?? null;
     const why =
       expired === null
@@ -299,6 +301,7 @@ export class Tokens {
     const failures = this.#failures.get(address) ?? 0;
     if (failures >= failureLimits.failuresMax)
       return new RollcallError("rate_limited", `Too many wrong tokens came from ${address}.`, {
+        subcode: "too_many_wrong_tokens",
         retryAfterMs: Math.ceil(this.#windowEndsMs - nowMs),
       });
     // Further addresses are not counted, so that the map cannot grow without bound.

@@ -59,10 +59,7 @@ export async function writeOnceIf(
   try {
     return await writeIf(caller, compare, operations, limits);
   } catch (error) {
-    if (limits.idempotencyKey === null || !(error instanceof RollcallError)) throw error;
-    const kept = caller.view.keptResult(caller.name, limits.idempotencyKey);
-    const isOfRepeat =
-      error.code === "conflict" && kept !== null && (kept.ok || kept.detail !== error.message);
+    const isOfRepeat = error instanceof RollcallError && error.subcode === "idempotency_key_reused";
     throw isOfRepeat ? new Conflict("conflict", "The request was repeated concurrently.") : error;
   }
 }

@@ -24,9 +24,12 @@ export class SharedConflict extends Conflict {
 /** The failures of a command whose condition no longer holds. */
 const conflicts: readonly ErrorCode[] = ["precondition_failed", "not_registered", "superseded"];
 
-export function errorOfFailure({ code, detail, revision }: Failure): RollcallError {
+export function errorOfFailure({ code, subcode, detail, revision }: Failure): RollcallError {
   const Kind = conflicts.includes(code) ? Conflict : RollcallError;
-  return new Kind(code, detail, revision === null ? {} : { currentRevision: revision });
+  return new Kind(code, detail, {
+    subcode: subcode ?? null,
+    ...(revision !== null && { currentRevision: revision }),
+  });
 }
 
 /** Holds if nobody has written the key since this member read it. */

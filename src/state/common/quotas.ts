@@ -1,7 +1,12 @@
 /** Limits on what a namespace or a token may store. There are none unless an operator sets them. */
 
+import {
+  leaseQuotaFailureBefore11,
+  quotaFailureBefore11,
+} from "../legacy/common/quota-failures-before-11.ts";
+import { codedFailure } from "./wording.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
-import { failure, type Failure } from "./failure.ts";
+import type { Failure } from "./failure.ts";
 import { type ChangedRecords, Recorded } from "./records.ts";
 import { isInForce } from "./versions.ts";
 import { retainedPools, scopes, type Amount, type Holder, type Scope, type UsageView } from "./usage.ts";
@@ -120,10 +125,10 @@ export class Quotas {
     const limit = this.bytesOf(token);
     const { count, bytes } = this.#usage.share("leases", token);
     if (bytes + added <= Math.max(limit, leaseBytesMin)) return null;
-    return failure(
-      "storage_full",
-      `the quota of token ${token} is ${limit} bytes, and its ${count} leases and sessions take ${bytes}. Revoke some, or ask an operator to raise the quota`,
-    );
+    const values = [token, limit, count, bytes];
+    return isInForce("codedQuotaFailures", this.#changed)
+      ? codedFailure("leaseQuota", values)
+      : leaseQuotaFailureBefore11(values);
   }
 
   /** The first quota that these changes together would exceed. A change that adds nothing always fits. */
@@ -141,10 +146,10 @@ export class Quotas {
       for (const unit of ["instances", "bytes"] as const) {
         const limit = quota[unit];
         if (limit === null || added[unit] <= 0 || used[unit] + added[unit] <= limit) continue;
-        return failure(
-          "storage_full",
-          `the quota of ${quota.scope} ${quota.name} is ${limit} ${unit}; ${used[unit]} are used, and this write needs ${added[unit]} more. Remove something, or ask an operator to raise the quota`,
-        );
+        const values = [quota.scope, quota.name, limit, unit, used[unit], added[unit]];
+        return isInForce("codedQuotaFailures", this.#changed)
+          ? codedFailure("quota", values)
+          : quotaFailureBefore11(values);
       }
     }
     return null;

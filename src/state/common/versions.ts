@@ -180,6 +180,8 @@ export const ruleVersions = {
   reasonsToLeave: 11,
   /** Deleted keys count by their number and not by their size, and may take several events. */
   largeDeletes: 11,
+  /** The kept result of a quota's refusal has a code and values, and no sentence. */
+  codedQuotaFailures: 11,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

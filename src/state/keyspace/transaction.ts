@@ -3,6 +3,7 @@
  * follow in order, and each sees the changes of those before it.
  */
 
+import { codedFailure } from "../common/wording.ts";
 import type { Transaction, TransactionResult, WriterLimits } from "./commands.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { isTrueForAll } from "./comparison.ts";
@@ -189,8 +190,7 @@ class Run {
   #mustHaveRoomToDelete({ name, end }: KeyRange): void {
     this.#deleted += end === undefined ? 1 : this.#keyspace.keys.count(name, end);
     if (this.#deleted <= keyspaceLimits.keysDeleted) return;
-    const detail = `the transaction deletes more than ${keyspaceLimits.keysDeleted} keys; delete them in parts`;
-    throw new Refused(failure("too_large", detail));
+    throw new Refused(codedFailure("tooManyDeletes", [keyspaceLimits.keysDeleted]));
   }
 
   #read(operation: ReadRange): OperationResult {

@@ -122,7 +122,8 @@ function applyOnce(context: EntryContext): CommandResult {
   const kept = keptResults.find({ owner, key, fingerprint }, state.now);
   if (kept !== null) {
     if (kept.fingerprint === fingerprint) return kept.result;
-    return failure("conflict", `the idempotency key ${key} was used for another request; use a new one`);
+    const detail = `the idempotency key ${key} was used for another request; use a new one`;
+    return { ...failure("conflict", detail), subcode: "idempotency_key_reused" };
   }
   const result = applyAudited(context);
   state.counters.keptResultSequence += 1;

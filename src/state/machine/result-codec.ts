@@ -3,6 +3,8 @@
  * repeated writes.
  */
 
+import { withQuotaSubcode } from "../legacy/common/quota-failures-before-11.ts";
+import { codedFailure, failureNames } from "../common/wording.ts";
 import type { RegistryResult } from "../registry/commands.ts";
 import type { TransactionResult } from "../keyspace/commands.ts";
 import type { CommandResult, Success } from "./commands.ts";
@@ -49,9 +51,15 @@ const kinds = [
 ] as const satisfies readonly Success["kind"][];
 
 export function resultToArray(result: CommandResult): unknown[] {
-  if (!result.ok) return ["failure", result.code, result.detail, result.revision];
+  if (!result.ok) return failureToArray(result);
   // A kind that `kinds` lacks could be written but not read, so it does not compile.
   return [result.kind satisfies (typeof kinds)[number], ...successFields(result)];
+}
+
+function failureToArray({ code, detail, revision, coded }: Failure): unknown[] {
+  return coded === undefined
+    ? ["failure", code, detail, revision]
+    : ["codedFailure", coded.name, coded.values, revision];
 }
 
 function successFields(result: Success): readonly unknown[] {
@@ -98,8 +106,9 @@ function successFields(result: Success): readonly unknown[] {
 }
 
 export function readResult(fields: FieldReader): CommandResult {
-  const kind = fields.oneOf(["failure", ...kinds]);
-  if (kind === "failure") return readFailure(fields);
+  const kind = fields.oneOf(["failure", "codedFailure", ...kinds]);
+  if (kind === "failure") return withQuotaSubcode(readFailure(fields));
+  if (kind === "codedFailure") return readCodedFailure(fields);
   return readSuccess(kind, fields);
 }
 
@@ -110,6 +119,12 @@ function readFailure(fields: FieldReader): Failure {
     detail: fields.text(),
     revision: fields.integerOrNull(),
   };
+}
+
+function readCodedFailure(fields: FieldReader): Failure {
+  const name = fields.oneOf(failureNames);
+  const values = fields.list("values", (item) => item.text());
+  return codedFailure(name, values, fields.integerOrNull());
 }
 
 function readSuccess(kind: Success["kind"], fields: FieldReader): Success {

@@ -57,7 +57,6 @@ export interface Override {
 
 /** The session of an election's leader that somebody else has deregistered. It stays listed until its lease ends. */
 export const deposedSession = "deposed";
-export const deposedReason = "deregistered: the next leader is elected when the lease of this one ends";
 
 /** When an operator's drain ends: only with an undrain, or also with the instance's process. */
 export const drainEnds = ["undrain", "restart"] as const;

@@ -1,7 +1,8 @@
 /** Why an instance has its status, in words. `statusOf` in `model.ts` decides it. */
 
+import { reasonsInWords } from "../common/wording.ts";
 import { isFailing, isPending, type Check } from "./checks.ts";
-import { deposedReason, deposedSession, isElection, type Drain, type Instance } from "./model.ts";
+import { deposedSession, isElection, type Drain, type Instance } from "./model.ts";
 
 /** Why the instance has its status, as the end of a sentence. Null if it has declared that status itself. */
 export function statusCause(instance: Instance): string | null {
@@ -10,7 +11,7 @@ export function statusCause(instance: Instance): string | null {
   if (drain !== null) return drainInWords(drain);
   if (inherited?.status === "draining") return inherited.reason;
   if (declared.status === "draining") return null;
-  if (instance.session === deposedSession && isElection(instance)) return deposedReason;
+  if (instance.session === deposedSession && isElection(instance)) return reasonsInWords.deposed;
   if (instance.lapsed) return "its heartbeats have stopped";
   if (inherited !== null) return inherited.reason;
   const failing = checks.filter(isFailing);

@@ -2,6 +2,7 @@
  * Queries on the registry. All results are from the applied state in memory.
  */
 
+import type { ReasonCode } from "../common/wording.ts";
 import type { DeleteReason } from "./commands.ts";
 import type { Instance, InstanceKey, InstanceStatus, ServiceSettings, Declaration } from "./model.ts";
 
@@ -84,6 +85,8 @@ export interface HistoryEvent {
   readonly lastRenewal: number | null;
   /** Where the instance ran. Null for a change of the service itself, and before the rule `placesInHistories`. */
   readonly place: { readonly host: string; readonly port: number; readonly version: string | null } | null;
+  /** Stored in place of `reason`, which a query then makes from it. */
+  readonly reasonCode?: ReasonCode;
 }
 
 export interface HistoryQuery {

@@ -224,3 +224,13 @@ test("keep-alives that are repeated during a renewal share the next one, and eac
   for (const ttl of [19, 20, 20, 20]) expect(await renewals.next()).toMatchObject({ id: slow.id, ttl });
   expect(renewLease).toHaveBeenCalledTimes(3);
 });
+
+test("a put beyond a quota is refused with the quota's own sentence", async () => {
+  const { a, member } = await twoTeams();
+  const quota = { kind: "setQuota", scope: "token", name: "a", instances: null, bytes: 10 } as const;
+  await member.submit(quota, { timeoutMs: 5_000, idempotencyKey: null, by: null });
+  await expect(a.ask("put", { key: bytes("a-big"), value: bytes("x".repeat(100)) })).rejects.toMatchObject({
+    code: 8,
+    message: expect.stringContaining("the quota of token a is 10 bytes") as string,
+  });
+});

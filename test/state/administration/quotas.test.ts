@@ -1,3 +1,5 @@
+import { resultToArray } from "../../../src/state/machine/result-codec.ts";
+import { commandVersion, versionBefore } from "../../../src/state/common/versions.ts";
 import { beforeEach, expect, test } from "vitest";
 import type { Command } from "../../../src/state/machine/commands.ts";
 import type { Quota } from "../../../src/state/common/quotas.ts";
@@ -76,4 +78,19 @@ test("a key that would announce an instance beyond the quota is refused, instead
   expect(harness.registry.key("etcd/b")).toBeNull();
   expect(as("shop", announce("etcd/a", "c")), "one instance replaces the other").toBe("ok");
   expect(harness.ids()).toEqual(["c"]);
+});
+
+test.each([
+  [versionBefore("codedQuotaFailures"), true],
+  [commandVersion, false],
+])("a refusal that version %i has kept is still that of a quota after a restart", (version, storesWords) => {
+  harness = new Harness(version);
+  limit("token", "shop", { instances: 0 });
+  const write = anEnvelope(register("a"), { by: "shop", idempotencyKey: "k" });
+  const [first] = harness.entry(write);
+  expect(first).toMatchObject({ code: "storage_full", subcode: "quota" });
+  expect(JSON.stringify(resultToArray(first!)).includes("the quota of")).toBe(storesWords);
+  limit("token", "shop", {});
+  harness.restart();
+  expect(harness.entry(write)).toEqual([first]);
 });

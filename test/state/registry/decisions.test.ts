@@ -27,6 +27,20 @@ test("a drain passes to a new id at the address, which says why it is out", () =
   expect(statusCause(harness.ok(register("b")).instance)).toBe("after a restart, still drained: bad disk");
 });
 
+test("the history says that a new id took a drain over, also after a restart", () => {
+  const harness = drained();
+  harness.ok(register("b"));
+  harness.restart();
+  expect(
+    harness.registry.history("default", "web", { id: "b", beforeRevision: null, limit: 1 }),
+  ).toMatchObject([
+    {
+      reasonCode: "decisionsOfAddress",
+      reason: "it keeps what an operator has decided for the last instance at its address",
+    },
+  ]);
+});
+
 test.each([
   ["another port", register("b", { port: 81 })],
   ["another host", register("b", { host: "10.9.9.9" })],

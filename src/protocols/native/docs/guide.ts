@@ -146,7 +146,8 @@ export const guide: readonly GuideSection[] = [
   {
     title: "Errors",
     points: [
-      "Errors are `application/problem+json` (RFC 9457) with `type`, `title`, `status`, `code`, `detail`, `retryable`, `outcome` and `requestId`. Programs should look at `code`.",
+      "Errors are `application/problem+json` (RFC 9457) with `type`, `title`, `status`, `code`, `detail`, `retryable`, `outcome` and `requestId`. Programs should look at `code`, and never at the words of `detail`.",
+      "Some errors also have a `subcode`: `token_missing` or `login_ended` with `unauthenticated`, `too_many_wrong_tokens` with `rate_limited`, `no_endpoint` with `not_found`, `quota` with `storage_full`, and `idempotency_key_reused` with `conflict`.",
       "`errors` lists everything that is wrong with a request. `currentRevision` comes with `precondition_failed`. `retryAfterMs` and the header `Retry-After` say how long to wait.",
       ...Object.entries(problemKinds).map(
         ([code, { status, retryable, meaning }]) =>

@@ -41,6 +41,7 @@ consoleRouter.get("/", async (request, response) => {
     throw new RollcallError(
       "not_found",
       "There is no endpoint /. Browsers get the console here. /docs shows every endpoint.",
+      { subcode: "no_endpoint" },
     );
   const page = (await files.fetch("index.html"))?.plain.toString() ?? missingPage;
   response.set(pageHeaders).send(linkedFrom(request, page));

@@ -232,7 +232,9 @@ function nothingAt(server: ServerState, { url = "" }: IncomingMessage, hasDocs: 
   // Until a member runs, the reason for that is the more useful error.
   if (path === "/v1" || path.startsWith("/v1/")) server.core.mustBeRunning();
   const hint = path.includes("//") ? " It has two slashes in a row." : adviceOn(url, hasDocs);
-  throw new RollcallError("not_found", `There is no endpoint ${shorten(200, path)}.${hint}`);
+  throw new RollcallError("not_found", `There is no endpoint ${shorten(200, path)}.${hint}`, {
+    subcode: "no_endpoint",
+  });
 }
 
 function wrongMethod(

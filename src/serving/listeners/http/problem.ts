@@ -173,7 +173,7 @@ export function asksToWait(status: number): boolean {
 /** A RollcallError, or a plain object with the same fields. */
 export type ReportedError = Pick<
   RollcallError,
-  "code" | "message" | "outcome" | "retryAfterMs" | "errors" | "currentRevision"
+  "code" | "subcode" | "message" | "outcome" | "retryAfterMs" | "errors" | "currentRevision"
 >;
 
 export function describeProblem(
@@ -196,6 +196,7 @@ export function describeProblem(
       title: kind.title,
       status,
       code,
+      ...(error.subcode !== null && { subcode: error.subcode }),
       detail: error.message,
       retryable: kind.retryable,
       outcome: request.isRead ? "none" : error.outcome,

@@ -3,6 +3,7 @@
  * and one line of history.
  */
 
+import type { ReasonCode } from "../../common/wording.ts";
 import { authorInWords } from "../../../base/lib/person.ts";
 import { failure, type Failure } from "../../common/failure.ts";
 import type { Sender } from "../../common/shared-state.ts";
@@ -34,6 +35,8 @@ export interface Context {
 export interface Note {
   readonly type: HistoryEvent["type"];
   readonly reason: string | null;
+  /** In place of `reason`, for a reason that Rollcall words itself. */
+  readonly reasonCode?: ReasonCode | null;
   /** Cluster time. */
   readonly lastRenewal?: number;
   /** For a removal: the process may still run, so its drain waits for it. Default: if it has expired. */
@@ -139,11 +142,11 @@ export function announceAdded(
   context: Context,
   service: Service,
   registration: Registration,
-  reason: string | null,
+  reasonCode: ReasonCode | null,
 ): void {
   const { instance } = registration;
   const event = { type: "put", revision: instance.revision, instance } as const;
-  announce(context, service, event, registration, { type: "registered", reason });
+  announce(context, service, event, registration, { type: "registered", reason: null, reasonCode });
   followNode(context, instance);
 }
 
@@ -252,7 +255,7 @@ function announce(
   service: Service,
   event: ServiceEvent,
   registration: Registration | null,
-  { type, reason, lastRenewal }: Note,
+  { type, reason, reasonCode = null, lastRenewal }: Note,
 ): void {
   const instance = registration?.instance;
   const isOneRecord = isInForce("oneRecordPerChange", state.counters);
@@ -273,6 +276,7 @@ function announce(
     // then.
     lastRenewal: lastRenewal === undefined ? null : envelope.at - (state.now - lastRenewal),
     place: instance === undefined ? null : placeOf(state, instance),
+    ...(reasonCode !== null && { reasonCode }),
   };
   if (isOneRecord) {
     // The record of an instance has no room for a previous one.

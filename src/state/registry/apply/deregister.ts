@@ -10,7 +10,7 @@ import type { Registration } from "../data/registration.ts";
 import type { RegistryResult, Deregister } from "../commands.ts";
 import { tooLong } from "../declaration.ts";
 import { registryLimits } from "../limits.ts";
-import { deposedReason, deposedSession, disconnectReason, isElection } from "../model.ts";
+import { deposedSession, disconnectReason, isElection } from "../model.ts";
 import { changeInstance, notRegistered, removeInstance, type Context } from "./change.ts";
 import { lastRenewalOf } from "./keep-alive.ts";
 import { checkIncarnation } from "./preconditions.ts";
@@ -56,7 +56,7 @@ function depose(context: Context, registration: Registration): void {
   checkEnds.delete(registration.slot);
   registration.connection = 0;
   const changes = { isNewRegistration: true, session: deposedSession, declared };
-  changeInstance(context, registration, changes, { type: "replaced", reason: deposedReason });
+  changeInstance(context, registration, changes, { type: "replaced", reason: null, reasonCode: "deposed" });
   leases.grant(registration, dueAt, via);
   context.state.noteCheckDeadlines(registration);
   context.state.noteOverrideEnd(registration);

@@ -3,6 +3,7 @@
  * come from an operator.
  */
 
+import { codedFailure } from "../../common/wording.ts";
 import { hasAtMost } from "../../../base/lib/characters.ts";
 import type { RegistryResult, Patch } from "../commands.ts";
 import { changedFields, declarationFault, patchedDeclaration, tooLong } from "../declaration.ts";
@@ -34,12 +35,7 @@ export function applyPatch(context: Context, command: Patch): RegistryResult {
   }
   const present = registration.instance.drain;
   if (command.changes.drained === false && present?.until !== undefined)
-    return failure(
-      "conflict",
-      `an operator has drained ${command.id} in service ${command.service}, so this request cannot put it back into use; ` +
-        "run `rollcall undrain` of release 2.0 or later, or send DELETE to the path of its drain",
-      registration.instance.revision,
-    );
+    return codedFailure("drainedByOperator", [command.service, command.id], registration.instance.revision);
   const changed = changedFields(declared, patched);
   if (changed.length > 0) {
     const note = noteOf(declared, patched, changed, reason);

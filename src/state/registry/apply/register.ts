@@ -164,10 +164,7 @@ export function registerNew(
   state.changed.put(registration);
   grantLease(context, registration);
   const hasInherited = retained?.isOfAddress === true && (retained.override ?? retained.drain) !== null;
-  const reason = hasInherited
-    ? "it keeps what an operator has decided for the last instance at its address"
-    : null;
-  announceAdded(context, service, registration, reason);
+  announceAdded(context, service, registration, hasInherited ? "decisionsOfAddress" : null);
   restartChecks(context, registration, checks, null);
   releaseTwins(context, service, registration);
   return registered(registration, { created: true, changed: true });

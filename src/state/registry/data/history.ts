@@ -3,6 +3,7 @@
  * each visible change, and keeps the newest ones: `history-budget.ts` decides how many.
  */
 
+import { reasonCodes, reasonsInWords } from "../../common/wording.ts";
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import { type ChangedRecords, Recorded, numberKey } from "../../common/records.ts";
@@ -52,9 +53,11 @@ export class HistoryLine extends Recorded implements HistoryEntry {
 
 /** Everything but the revision: records have it in their key. */
 export function historyFields(line: HistoryEvent): readonly unknown[] {
-  const { at, type, id, incarnation, reason, by, member, lastRenewal, place } = line;
+  const { at, type, id, incarnation, reason, by, member, lastRenewal, place, reasonCode } = line;
   const fields = [at, type, id, incarnation, reason, by, member, lastRenewal];
-  return place === null ? fields : [...fields, place.host, place.port, place.version];
+  if (place === null && reasonCode === undefined) return fields;
+  const placed = [...fields, place && [place.host, place.port, place.version]];
+  return reasonCode === undefined ? placed : [...placed, reasonCode];
 }
 
 export function readHistoryEvent(revision: number, fields: FieldReader): HistoryEvent {
@@ -68,10 +71,17 @@ export function readHistoryEvent(revision: number, fields: FieldReader): History
     by: fields.textOrNull(),
     member: fields.textOrNull(),
     lastRenewal: fields.integerOrNull(),
-    place: fields.hasMore()
-      ? { host: fields.text(), port: fields.integer(), version: fields.textOrNull() }
-      : null,
+    place: fields.hasMore() ? fields.nestedOrNull("place", readPlace) : null,
+    ...(fields.hasMore() && { reasonCode: fields.oneOf(reasonCodes) }),
   };
+}
+
+function readPlace(fields: FieldReader): HistoryEvent["place"] {
+  return { host: fields.text(), port: fields.integer(), version: fields.textOrNull() };
+}
+
+function inWords(line: HistoryEvent): HistoryEvent {
+  return line.reasonCode === undefined ? line : { ...line, reason: reasonsInWords[line.reasonCode] };
 }
 
 /** Newest first. Changes of the service itself are included only without an id. */
@@ -87,7 +97,7 @@ export function selectHistory(
       (id === null || line.id === id) &&
       (types === undefined || types.includes(line.type)) &&
       (beforeRevision === null || line.revision < beforeRevision);
-    if (isWanted) found.push(line);
+    if (isWanted) found.push(inWords(line));
   }
   return found;
 }
