@@ -1,6 +1,8 @@
-/** Tasks that run side by side, and a way for one to wake another. */
+/** Tasks that run side by side, a call that is repeated, and a way for one to wake another. */
 
-import { clock } from "../client/lib/clock.ts";
+import type { Logger } from "../base/observability/logger.ts";
+import { RegistryError } from "../client/errors.ts";
+import { clock, sleep } from "../client/lib/clock.ts";
 
 /** Runs the tasks until the first one ends, then stops the others and waits for them. Ends as the first one did. */
 export async function untilFirstEnds(
@@ -14,6 +16,23 @@ export async function untilFirstEnds(
   } finally {
     over.abort();
     await Promise.allSettled(running);
+  }
+}
+
+/** Repeats a call to this cluster until it responds. */
+export async function patiently<Result>(
+  logger: Logger,
+  signal: AbortSignal,
+  call: () => Promise<Result>,
+): Promise<Result> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await call();
+    } catch (error) {
+      if (!(error instanceof RegistryError) || !error.retryable) throw error;
+      if (attempt === 1) logger.warn({ reason: error.message }, "waiting for the cluster");
+      await sleep(clock, 1_000, signal);
+    }
   }
 }
 
