@@ -20,6 +20,11 @@ const harmless: readonly { readonly after: number; readonly literal: string }[] 
   { after: 10, literal: "inTurn = 2" },
   // They were in commands that a member submitted, and in no rule that applies one.
   ...["modRevision", "=", "keysPerWrite = 100"].map((literal) => ({ after: 10, literal })),
+  // The factors in registry/hearing.ts have names. Only the leader reads what they estimate.
+  ...["usualMs = 0.75", "usualMs = 0.5", "usualMs = 1.125", "missedAt = 0.9"].map((literal) => ({
+    after: 10,
+    literal,
+  })),
 ];
 
 const advice =

@@ -17,13 +17,14 @@ import { heldWith } from "../registry/data/nodes.ts";
 import { Registration } from "../registry/data/registration.ts";
 import type { ProtectionWindow } from "../registry/data/service.ts";
 import {
+  channelOf,
   hearingOf,
-  isOfCheck,
   isRecent,
   lastSilenceOf,
   providerWait,
   silenceBefore,
   peerFactsOf,
+  type Channel,
 } from "../registry/hearing.ts";
 import { isNode, ownHold, type Instance, type ServiceSettings } from "../registry/model.ts";
 import { mayReplace } from "../registry/silence.ts";
@@ -121,7 +122,7 @@ export class ExpiryView {
     const deadlines = dues.map((due) => {
       const wait = waitOf(this.#stores, due);
       const providers = this.#endingWith(due, now).map((one) =>
-        this.#provider(one, wait !== null && isOfCheck(wait), wait),
+        this.#provider(one, wait === null ? "lease" : channelOf(wait), wait),
       );
       const hasLocks = due.kind === "keyLease" && due.lease.keys.size > due.lease.describing.size;
       return { kind: due.kind, incarnation: incarnationOf(due), dueAt: due.at, wait, providers, hasLocks };
@@ -195,10 +196,10 @@ export class ExpiryView {
     };
   }
 
-  /** All instances of its service, in no order. `byChecks`: see `registry/hearing.ts`. */
+  /** All instances of its service, in no order. `byChecks`: as their checks hear them, and not their leases. */
   siblings(instance: Instance, byChecks: boolean): readonly Provider[] {
     const service = this.#stores.state.catalog.serviceOf(instance);
-    return Array.from(service.registrations(), (one) => this.#provider(one, byChecks));
+    return Array.from(service.registrations(), (one) => this.#provider(one, byChecks ? "checks" : "lease"));
   }
 
   instancesIn(namespace: string): number {
@@ -217,7 +218,7 @@ export class ExpiryView {
             .filter(({ instance }) => namespace === null || instance.namespace === namespace);
     return all
       .take(size)
-      .map((one) => this.#provider(one, byChecks))
+      .map((one) => this.#provider(one, byChecks ? "checks" : "lease"))
       .toArray();
   }
 
@@ -247,7 +248,7 @@ export class ExpiryView {
       if (!(holder instanceof Registration) || holder.heardSince < time || holder.lastSilence !== null)
         continue;
       if (holder.firstDeadline > now && hosts.has(holder.instance.declared.host))
-        found.push(this.#provider(holder, false));
+        found.push(this.#provider(holder, "lease"));
     }
     return found;
   }
@@ -272,11 +273,11 @@ export class ExpiryView {
 
   #provider(
     registration: Registration,
-    byChecks: boolean,
-    wait = providerWait(this.#stores.state, registration, byChecks),
+    channel: Channel,
+    wait = providerWait(this.#stores.state, registration, channel),
   ): Provider {
     const { instance, firstDeadline } = registration;
-    const hearing = hearingOf(registration, byChecks);
+    const hearing = hearingOf(registration, channel);
     const isRenewed = wait?.kind === "lease" || wait?.kind === "heartbeat";
     // Spreading objects, here and in `hearing.ts`, would make the evaluation of a large hold a quarter slower.
     const { host, service, speaksFor, hasRenewed, isConnection } = peerFactsOf(registration);

@@ -1,9 +1,19 @@
 /**
- * When each provider was heard, and when it was last silent. The leader's rule for holds reads this. No command depends
- * on it, so it is in no record and in no hash, and a member that has just started does not know it.
+ * When each provider was heard, and when it was silent. The leader holds an overdue instance if its peers fell silent at
+ * the same time, so it must know when a silence began. Nobody sees that moment, so this file estimates it.
  *
- * A lease may be renewed while the checks of its instance are cut off. So such an instance has a `Hearing` for each, and
- * `byChecks` chooses between them. All times are cluster times.
+ * For example, web/a1 has a TTL of 30 s and renews every 10 s:
+ *
+ *    0 s  It registers. `heardAt` and `heardSince` are 0.
+ *   10 s  It renews, and again at 20 s. `heardAt` is 20, `pauseMs` is 10 s, and the lease ends at 50.
+ *   24 s  The network is cut. No member notices that.
+ *   35 s  Half a TTL has passed without a renewal. So it fell silent between 20 (`heardAt`) and 35 (`missedAt`).
+ *   50 s  It is overdue. Its peers fell silent in the same span, so the leader holds it.
+ *   58 s  It renews. `lastSilence` keeps 20, 35 and 58, as evidence for peers that are still silent. `heardSince` is 58.
+ *
+ * These facts are fields of `Registration`, but they are not replicated: they are in no record and in no hash, and a
+ * member that has just started lacks them. So only the leader's policy may read them, and the effect of a command must
+ * not. All times are cluster times.
  */
 
 import { isCopy } from "../../base/lib/link-marks.ts";
@@ -18,6 +28,23 @@ import { isElection, connectionSession, isNode, type Declaration, type Instance 
 import { addressOf, isOnlySilent } from "./silence.ts";
 import { checkWait, leaseWait } from "./waits.ts";
 
+/**
+ * How a provider is heard. Its lease may be renewed while its checks are cut off, so an instance with both has a `Hearing`
+ * for each. Any other instance has one, which both channels share.
+ */
+export type Channel = "lease" | "checks";
+
+/** How long after a sign of life the next one is missed, as shares of the TTL. */
+const missedAfter = {
+  /** Clients renew a lease after a third of its TTL. */
+  usual: 0.5,
+  /** A TTL check and a first renewal may come after two thirds. */
+  slow: 0.75,
+  /** A silence must begin before the deadline. */
+  latest: 0.9,
+} as const;
+/** Some clients are always later than `missedAfter`. They are missed after this multiple of their last pause. */
+const ownPaceFactor = 1.125;
 /** Only a pause that is this much longer than the one before can be a silence. */
 const pauseFactor = 1.5;
 const departuresMax = 10_000;
@@ -25,12 +52,12 @@ const departureLastsMs = 300_000;
 /** A client that deregisters this soon after a silence is still reconnecting. Curator then creates its node again. */
 const reconnectsWithinMs = 10_000;
 
-function isHeardTwice({ hasLease, checks }: Instance): boolean {
-  return hasLease && checks.length > 0;
+function isApartFromLease({ hasLease, checks }: Instance, channel: Channel): boolean {
+  return channel === "checks" && hasLease && checks.length > 0;
 }
 
-export function hearingOf(registration: Registration, byChecks: boolean): Hearing {
-  if (!byChecks || !isHeardTwice(registration.instance)) return registration;
+export function hearingOf(registration: Registration, channel: Channel): Hearing {
+  if (!isApartFromLease(registration.instance, channel)) return registration;
   const { heardSince } = registration;
   return (registration.checkHearing ??= { heardAt: heardSince, heardSince, pauseMs: 0, lastSilence: null });
 }
@@ -39,39 +66,46 @@ export function hearingOf(registration: Registration, byChecks: boolean): Hearin
 export function providerWait(
   state: RegistryState,
   registration: Registration,
-  byChecks: boolean,
+  channel: Channel,
 ): Wait | null {
-  const ofLease = byChecks && isHeardTwice(registration.instance) ? null : leaseWait(state, registration);
+  const ofLease = isApartFromLease(registration.instance, channel) ? null : leaseWait(state, registration);
   const wait = ofLease ?? checkWait(state, registration);
   return wait?.kind === "removal" ? null : wait;
 }
 
-export function isOfCheck({ kind }: Wait): boolean {
-  return kind === "probe" || kind === "heartbeat";
+export function channelOf({ kind }: Wait): Channel {
+  return kind === "probe" || kind === "heartbeat" ? "checks" : "lease";
 }
 
 /** The silence that ends in this wait. It may not have begun yet. */
 export function silenceBefore(wait: Wait, registration: Registration): Silence {
-  const { kind, member, ttlMs, dueAt } = wait;
-  const { instance, suspicion } = registration;
+  const { kind, member, dueAt } = wait;
   const lasting = (heardAt: number, missedAt: number, isClosed = false): Silence => ({
     heardAt,
     missedAt,
     isClosed,
-    isOfCheck: isOfCheck(wait),
+    isOfCheck: channelOf(wait) === "checks",
     member,
     endedAt: Infinity,
   });
-  if (kind === "probe") return lasting(dueAt - probingMs(instance), dueAt);
-  const heardAt = kind === "connection" ? suspicion!.lastRenewal : wait.heardAt;
-  const hearing = hearingOf(registration, isOfCheck(wait));
-  // Clients renew a lease after a third of its TTL. A TTL check and a first renewal may come after two thirds.
+  if (kind === "probe") return lasting(dueAt - probingMs(registration.instance), dueAt);
+  const patience = patienceMs(wait, registration);
+  if (kind !== "connection") return lasting(wait.heardAt, wait.heardAt + patience);
+  // A connection has broken. The silence began with the break, unless a renewal was missed before it.
+  const [brokeAt, renewedAt] = [wait.heardAt, registration.suspicion!.lastRenewal];
+  return renewedAt + patience <= brokeAt
+    ? lasting(renewedAt, renewedAt + patience)
+    : lasting(brokeAt, brokeAt, true);
+}
+
+/** The time from a sign of life until the next one is missed. */
+function patienceMs(wait: Wait, registration: Registration): number {
+  const { kind, ttlMs } = wait;
+  const hearing = hearingOf(registration, channelOf(wait));
   const isSlow = kind === "heartbeat" || (isNew(hearing) && !isConnection(registration));
-  // Some clients are always later.
-  const usualMs = Math.max(ttlMs * (isSlow ? 0.75 : 0.5), 1.125 * hearing.pauseMs);
-  const missedAt = heardAt + Math.floor(Math.min(usualMs, 0.9 * ttlMs));
-  if (kind !== "connection" || missedAt <= wait.heardAt) return lasting(heardAt, missedAt);
-  return lasting(wait.heardAt, wait.heardAt, true);
+  const byTtlMs = ttlMs * (isSlow ? missedAfter.slow : missedAfter.usual);
+  const byPaceMs = ownPaceFactor * hearing.pauseMs;
+  return Math.floor(Math.min(Math.max(byTtlMs, byPaceMs), missedAfter.latest * ttlMs));
 }
 
 /** Whether this member has seen the provider register, and has heard nothing of it since. */
@@ -95,36 +129,46 @@ function probingMs({ checks }: Instance): number {
   );
 }
 
-function presentSilence(state: RegistryState, registration: Registration, byChecks: boolean): Silence | null {
-  const wait = providerWait(state, registration, byChecks);
+/** The silence that has begun by now; null if the next sign of life is not missed yet. */
+function presentSilence(state: RegistryState, registration: Registration, channel: Channel): Silence | null {
+  const wait = providerWait(state, registration, channel);
   const silence = wait && silenceBefore(wait, registration);
   return silence !== null && silence.missedAt <= state.now ? silence : null;
 }
 
 /** To be called before the sign of life moves a deadline. */
-export function noteSignOfLife(state: RegistryState, registration: Registration, byChecks = false): void {
+export function noteSignOfLife(
+  state: RegistryState,
+  registration: Registration,
+  channel: Channel = "lease",
+): void {
   const { now } = state;
   const { suspicion, dueAt, instance } = registration;
-  const hearing = hearingOf(registration, byChecks);
+  const hearing = hearingOf(registration, channel);
   const { heardAt, pauseMs } = hearing;
-  const isUsual =
+  // Most signs of life come at their usual pace, and need no estimate.
+  const isOnTime =
     suspicion === null && instance.held === null && now < dueAt && now - heardAt <= pauseFactor * pauseMs;
-  const silence = isUsual
-    ? null
-    : (presentSilence(state, registration, byChecks) ?? failedSilently(instance, byChecks));
+  const silence = isOnTime ? null : endedSilence(state, registration, channel);
   if (silence !== null) {
     hearing.lastSilence = { ...silence, endedAt: now };
     hearing.heardSince = now;
   }
-  // Several signs of life in one entry are one.
+  // Several signs of life in one entry count as one. A `pauseMs` of 0 would mean that it has never renewed.
   if (heardAt >= 0) hearing.pauseMs = now - heardAt || pauseMs || 1;
   hearing.heardAt = now;
 }
 
-/** A silence that has made a check critical. */
-function failedSilently({ checks }: Instance, byChecks: boolean): Silence | null {
+/** The silence that a sign of life ends now, if there is one. */
+function endedSilence(state: RegistryState, registration: Registration, channel: Channel): Silence | null {
+  const present = presentSilence(state, registration, channel);
+  return present ?? (channel === "checks" ? silenceOfFailedCheck(registration.instance) : null);
+}
+
+/** A check that silence has made critical waits for nothing, so `presentSilence` does not find it. */
+function silenceOfFailedCheck({ checks }: Instance): Silence | null {
   const since = checks.find((check) => isFailing(check) && isOnlySilent(check))?.result.since;
-  if (since === undefined || !byChecks) return null;
+  if (since === undefined) return null;
   return {
     heardAt: since,
     missedAt: since,
@@ -155,15 +199,20 @@ export function noteRegistration(
 }
 
 /**
- * To be called before a provider is removed, or its TTL check fails. It stays evidence for those that fell silent with it.
- * And some clients return under a new id.
+ * To be called before a provider is removed, or its TTL check fails. Its silence is remembered by its address, for two
+ * reasons: it stays evidence for the peers that fell silent with it, and some clients return under a new id.
  */
-export function noteDeparture(state: RegistryState, registration: Registration, byChecks = false): void {
+export function noteDeparture(
+  state: RegistryState,
+  registration: Registration,
+  channel: Channel = "lease",
+): void {
   const { departures, now } = state;
   const { instance } = registration;
   const silence =
-    presentSilence(state, registration, byChecks) ?? hearingOf(registration, byChecks).lastSilence;
+    presentSilence(state, registration, channel) ?? hearingOf(registration, channel).lastSilence;
   if (silence === null || silence.endedAt < now - reconnectsWithinMs) return;
+  // The map has the oldest first.
   for (const [place, old] of departures) {
     if (departures.size < departuresMax && isRecent(old, now)) break;
     departures.delete(place);
@@ -208,7 +257,7 @@ function spokenFor(instance: Instance): PeerFacts["speaksFor"] {
   return isCopy(metadata) || isElection(instance) ? "itself" : "machine";
 }
 
-/** Its own, or that of an earlier instance of its service at its address. */
+/** The last silence of the instance, or else that of an earlier instance of its service at its address. */
 export function lastSilenceOf(
   { departures }: RegistryState,
   instance: Instance,

@@ -75,7 +75,7 @@ function noteResponse(place: Place, status: CheckStatus, output: string, voters:
   const { member } = place.context.envelope;
   const { definition, result } = checkAt(place);
   const { commandVersion } = place.context.state.counters;
-  if (definition.kind !== "external") noteSignOfLife(place.context.state, place.registration, true);
+  if (definition.kind !== "external") noteSignOfLife(place.context.state, place.registration, "checks");
   // After a confirmed failure to connect, one success shows that the target is back.
   const isBack = isInForce("allVotersConfirm", { commandVersion })
     ? status !== "critical" && isConfirmedAt(commandVersion, result.silentFor, voters)
@@ -221,7 +221,7 @@ export function expireCheck(context: Context, registration: Registration): boole
     removeInstance(context, registration, "expired", { type: "expired", reason });
     return true;
   }
-  if (!isProbe(check.definition)) noteDeparture(context.state, registration, true);
+  if (!isProbe(check.definition)) noteDeparture(context.state, registration, "checks");
   if (isHeld)
     change(place, { status: "critical", isHeld: false }, `failed, and protection has ended: ${output}`);
   else if (isProbe(check.definition))
