@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { must } from "../../src/cluster/raft/assert.ts";
+import { must } from "../../src/base/lib/assert.ts";
 import type { SnapshotSource } from "../../src/cluster/replica/ports.ts";
 import { backupBytes, backupFormat } from "../../src/cluster/replica/snapshots/backup.ts";
 import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts";

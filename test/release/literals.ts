@@ -89,7 +89,9 @@ function isNeverStored(node: Node): boolean {
   if (node.type.startsWith("TS")) return !node.type.endsWith("Expression");
   if (node.type === "ClassDeclaration") return nameOf(node)?.endsWith("Error") === true;
   if (node.type === "CallExpression")
-    return node.callee.type === "MemberExpression" && calledBy(node) === "refuse";
+    return node.callee.type === "MemberExpression"
+      ? calledBy(node) === "refuse"
+      : nameOf(node.callee) === "assert";
   if (node.type === "VariableDeclarator") return nameOf(node) === "commandVersion";
   if (node.type === "NewExpression") return nameOf(node.callee)?.endsWith("Error") === true;
   return "source" in node && node.source !== null;

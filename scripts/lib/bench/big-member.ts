@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { encodeCommands } from "../../../src/state/machine/command-codec.ts";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type { Entry, LogBase } from "../../../src/cluster/raft/types.ts";
 import type { Command, Envelope } from "../../../src/state/machine/commands.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";

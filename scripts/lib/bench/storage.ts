@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
 import { ended } from "../../../test/support/clusters/storage-done.ts";
 import { bigMember } from "./big-member.ts";

@@ -7,7 +7,7 @@
  * remembers the *last* write that touched it, and only that one makes it durable.
  */
 
-import { assert } from "./assert.ts";
+import { assert } from "../../base/lib/assert.ts";
 import type { Index } from "./types.ts";
 
 /** One write in flight: it covers the indexes after the previous write's `lastIndex`, up to its own. */

@@ -3,7 +3,7 @@
  * brings the earlier value back; compaction forgets earlier values.
  */
 
-import { assert, must } from "./assert.ts";
+import { assert, must } from "../../base/lib/assert.ts";
 import type { Index } from "./types.ts";
 
 interface Change<T> {

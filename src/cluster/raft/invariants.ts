@@ -24,7 +24,7 @@
  *     its own.
  */
 
-import { assert } from "./assert.ts";
+import { assert } from "../../base/lib/assert.ts";
 import type { Candidate, PreCandidate } from "./candidate.ts";
 import { entryBytes } from "./entry.ts";
 import type { Follower } from "./follower.ts";

@@ -8,7 +8,7 @@
  * `persist` effect, and passes that effect's seq.
  */
 
-import { assert, must } from "./assert.ts";
+import { assert, must } from "../../base/lib/assert.ts";
 import { Durability } from "./durability.ts";
 import { entryBytes, idOf, isAtLeast } from "./entry.ts";
 import { History } from "./history.ts";

@@ -5,7 +5,7 @@
  * term it carries is durable, terms only grow, a vote is given once per term.
  */
 
-import { assert } from "./assert.ts";
+import { assert } from "../../base/lib/assert.ts";
 import type { RaftConfig } from "./config.ts";
 import { ElectionTimer } from "./election-timer.ts";
 import type { RaftEvent } from "./io.ts";

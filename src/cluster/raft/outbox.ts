@@ -5,7 +5,7 @@
  * the proposals of a turn are one write, and a new term becomes durable together with its entries.
  */
 
-import { assert } from "./assert.ts";
+import { assert } from "../../base/lib/assert.ts";
 import type { Effect, RaftEvent } from "./io.ts";
 import type { Message } from "./messages.ts";
 import type { Entry, HardState, Index } from "./types.ts";

@@ -11,7 +11,7 @@
  * until the follower has the snapshot.
  */
 
-import { assert } from "./assert.ts";
+import { assert } from "../../base/lib/assert.ts";
 import type { RaftConfig } from "./config.ts";
 import type { PeerStatus } from "./io.ts";
 import type { Index, NodeId } from "./types.ts";

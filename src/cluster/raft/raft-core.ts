@@ -6,7 +6,7 @@
  * leader.ts.
  */
 
-import { assert } from "./assert.ts";
+import { assert } from "../../base/lib/assert.ts";
 import { Candidate, PreCandidate } from "./candidate.ts";
 import { validateRaftConfig } from "./config.ts";
 import { Follower } from "./follower.ts";

@@ -4,7 +4,7 @@
  * simulated one.
  */
 
-import { assert } from "../raft/assert.ts";
+import { assert } from "../../base/lib/assert.ts";
 import type { Membership } from "../raft/types.ts";
 import type { Clock, LogStore, RecoveredState, Scheduler, StateStore } from "../replica/ports.ts";
 import { type Disk, DiskError } from "./disk/disk.ts";

@@ -1,5 +1,6 @@
 /** The audit trail: the newest entries of each kind and each token. */
 
+import { assert } from "../../base/lib/assert.ts";
 import { AgedMap } from "../../base/lib/aged-map.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import { kindOfAction } from "../../base/lib/audit.ts";
@@ -101,12 +102,14 @@ export class AuditTrail {
   #remove(kept: Kept): void {
     const { entry, record, repeatKey } = kept;
     const pool = this.#poolOf(entry);
-    const queue = pool.byToken.get(entry.by)!;
+    const queue = pool.byToken.get(entry.by);
+    const index = record.entries.indexOf(entry);
+    assert(queue?.get(entry.sequence) === kept && index >= 0, "an entry is in its queue and in its record");
     queue.delete(entry.sequence);
     if (queue.size === 0) pool.byToken.delete(entry.by);
     pool.size -= 1;
     if (repeatKey !== null && this.#repeatable.get(repeatKey) === kept) this.#repeatable.delete(repeatKey);
-    record.entries.splice(record.entries.indexOf(entry), 1);
+    record.entries.splice(index, 1);
     if (record.entries.length === 0) this.#changed.remove(record);
     else this.#changed.put(record);
   }

@@ -6,6 +6,8 @@
  * expiry.
  */
 
+import { assert } from "../../base/lib/assert.ts";
+
 export class DueHeap {
   readonly #compareTies: (left: number, right: number) => number;
   readonly #heap: number[] = [];
@@ -55,6 +57,7 @@ export class DueHeap {
   delete(slot: number): void {
     const position = this.#positions[slot] ?? -1;
     if (position < 0) return;
+    assert(this.#heap[position] === slot, "a slot is at its position in the heap");
     this.#positions[slot] = -1;
     const last = this.#heap.pop()!;
     if (last === slot) return;

@@ -5,6 +5,7 @@
  * The choice depends on nothing but the items, so a member that has loaded a snapshot makes the same choice.
  */
 
+import { assert } from "../../base/lib/assert.ts";
 import { AgedMap } from "../../base/lib/aged-map.ts";
 import { compareText } from "../../base/lib/names.ts";
 import { DueHeap } from "./due-heap.ts";
@@ -98,6 +99,7 @@ export class FairQueue<Key, Value> {
     share.bytes += bytes;
     this.#usage.addToPool(this.#pool, share.owner, count, bytes);
     if (share.items.size > 0) return this.#largest.set(share.slot, -share.bytes);
+    assert(share.bytes === 0, "a share without items has no bytes");
     this.#largest.delete(share.slot);
     this.#shares.delete(share.owner);
     this.#freeSlots.push(share.slot);

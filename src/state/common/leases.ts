@@ -9,6 +9,7 @@
  * corrected when they come to the top.
  */
 
+import { assert } from "../../base/lib/assert.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { type ChangedRecords, Recorded } from "./records.ts";
 import { DueHeap } from "./due-heap.ts";
@@ -65,6 +66,7 @@ export class Leases {
   }
 
   grant(holder: LeaseHolder, dueAt: number, via: number): void {
+    assert((this.holderOf(holder.slot) ?? holder) === holder, "a lease takes no slot of another holder");
     this.#occupy(holder);
     this.#free.delete(holder.slot);
     this.#renew(holder, dueAt, via);
@@ -78,7 +80,9 @@ export class Leases {
   }
 
   /** To be called while the holder still has the incarnation that it was granted the lease with. */
-  release({ slot, incarnation }: LeaseHolder): void {
+  release(holder: LeaseHolder): void {
+    const { slot, incarnation } = holder;
+    assert(this.holderOf(slot) === holder, "only the holder of a slot releases it");
     const block = this.#block(blockOf(slot));
     block.holders[slot % slotsPerBlock] = null;
     this.#byIncarnation.delete(incarnation);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { InvariantViolation } from "../../../src/cluster/raft/assert.ts";
+import { InvariantViolation } from "../../../src/base/lib/assert.ts";
 import { Durability } from "../../../src/cluster/raft/durability.ts";
 import { entryBytes } from "../../../src/cluster/raft/entry.ts";
 import { RaftLog } from "../../../src/cluster/raft/log.ts";

@@ -3,7 +3,7 @@
 import { emptyBase } from "../../../src/cluster/storage/log-base.ts";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { InvariantViolation } from "../../../src/cluster/raft/assert.ts";
+import { InvariantViolation } from "../../../src/base/lib/assert.ts";
 import { defaultRaftConfig, validateRaftConfig } from "../../../src/cluster/raft/config.ts";
 import { entryBytes } from "../../../src/cluster/raft/entry.ts";
 import type { RaftConfig } from "../../../src/cluster/raft/config.ts";

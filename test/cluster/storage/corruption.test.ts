@@ -2,7 +2,7 @@
 // there before, or say that it is recovering, or refuse to start.
 
 import { expect, test } from "vitest";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import { DiskError } from "../../../src/cluster/storage/disk/disk.ts";
 import { StorageRefusal } from "../../../src/cluster/storage/refusal.ts";
 import { type MemberStores, openStorage, type Storage } from "../../../src/cluster/storage/open-storage.ts";

@@ -2,7 +2,7 @@
 // the member again. Everything acknowledged must be there, and nothing may be there in part.
 
 import { expect, test } from "vitest";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type { Entry, HardState, LogBase } from "../../../src/cluster/raft/types.ts";
 import { entryToArray } from "../../../src/cluster/raft/wire.ts";
 import type { LogWrite, StorageFailure } from "../../../src/cluster/replica/ports.ts";

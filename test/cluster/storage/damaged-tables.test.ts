@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import { removeDamagedTables } from "../../../src/cluster/storage/snapshot/damaged-tables.ts";
 import { LevelStores } from "../../../src/cluster/storage/snapshot/level-stores.ts";
 import type { StateRecord } from "../../../src/state/common/record-format.ts";

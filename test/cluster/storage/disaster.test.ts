@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { decodeCommands, encodeCommands } from "../../../src/state/machine/command-codec.ts";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type { Entry } from "../../../src/cluster/raft/types.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { backupBytes, backupFormat } from "../../../src/cluster/replica/snapshots/backup.ts";

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { decodeCommands } from "../../../src/state/machine/command-codec.ts";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
 

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeEach, expect, test } from "vitest";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type { StorageFailure } from "../../../src/cluster/replica/ports.ts";
 import type { StateRecord } from "../../../src/state/common/record-format.ts";
 import { freeBytesIn, NodeDiskVolume } from "../../../src/cluster/storage/disk/disk-space.ts";

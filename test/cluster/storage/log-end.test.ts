@@ -2,7 +2,7 @@
 // something durable was lost.
 
 import { expect, test } from "vitest";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type { Storage } from "../../../src/cluster/storage/open-storage.ts";
 import { anEntry, Machine, smallLimits } from "./machine.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import type { RecoveredState } from "../../../src/cluster/replica/ports.ts";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type { Entry, LogBase, Membership } from "../../../src/cluster/raft/types.ts";
 import type { Disk, DiskFile } from "../../../src/cluster/storage/disk/disk.ts";
 import {

@@ -6,7 +6,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type { LogWrite, StateBatch, StateSnapshot } from "../../../src/cluster/replica/ports.ts";
 import { makeDurablePath } from "../../../src/cluster/storage/disk/durable-path.ts";
 import { inspectFolder } from "../../../src/cluster/storage/disaster/inspect.ts";

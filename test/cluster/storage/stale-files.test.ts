@@ -2,7 +2,7 @@
 // member. Their own checksums cannot show that.
 
 import { expect, test } from "vitest";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type { LogWrite } from "../../../src/cluster/replica/ports.ts";
 import type { Storage } from "../../../src/cluster/storage/open-storage.ts";
 import { readRecord } from "../../../src/cluster/storage/wal/format.ts";

@@ -1,7 +1,7 @@
 // The snapshot of the state machine, over a simulated LevelDB.
 
 import { expect, test } from "vitest";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type {
   SnapshotSource,
   StateSnapshot,

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { compileShim, PowerSupply } from "../../../scripts/lib/torture/power.ts";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import { backupBytes, backupFormat } from "../../../src/cluster/replica/snapshots/backup.ts";
 import type { SnapshotSource, StateStore } from "../../../src/cluster/replica/ports.ts";
 import type { StateRecord } from "../../../src/state/common/record-format.ts";

@@ -9,7 +9,7 @@
 import * as fs from "node:fs";
 import { pathToFileURL } from "node:url";
 import type { SnapshotMeta } from "../../../src/cluster/raft/types.ts";
-import { must } from "../../../src/cluster/raft/assert.ts";
+import { must } from "../../../src/base/lib/assert.ts";
 import type { LogWrite } from "../../../src/cluster/replica/ports.ts";
 import type { StateRecord } from "../../../src/state/common/record-format.ts";
 import { createCluster, restoreAlone } from "../../../src/cluster/storage/disaster/new-cluster.ts";

@@ -9,7 +9,7 @@
 
 import { rollcall } from "../../../base/lib/own-command.ts";
 import type { AppliedBatch } from "../../../state/machine/apply.ts";
-import { assert } from "../../raft/assert.ts";
+import { assert } from "../../../base/lib/assert.ts";
 import { idOf } from "../../raft/entry.ts";
 import type { Entry, LogBase } from "../../raft/types.ts";
 import { UnknownCommandError, decodeEntry } from "../../../state/machine/command-codec.ts";

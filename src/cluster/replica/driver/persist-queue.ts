@@ -6,7 +6,7 @@
  * again until they succeed. Any other failure ends this member's part in the cluster.
  */
 
-import { assert } from "../../raft/assert.ts";
+import { assert } from "../../../base/lib/assert.ts";
 import type { Effect } from "../../raft/io.ts";
 import type { Message } from "../../raft/messages.ts";
 import type { Measurements } from "../leadership/measurements.ts";

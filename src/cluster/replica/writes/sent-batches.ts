@@ -6,7 +6,7 @@
 import { labelEnvelope } from "../../../state/machine/batch-label.ts";
 import { encodeCommands } from "../../../state/machine/command-codec.ts";
 import type { CommandBatch, CommandResult } from "../../../state/machine/commands.ts";
-import { assert } from "../../raft/assert.ts";
+import { assert } from "../../../base/lib/assert.ts";
 import type { Entry, EntryId, Index, NodeId, Term } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { PeerOutcome } from "../ports.ts";

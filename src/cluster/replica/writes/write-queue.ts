@@ -8,7 +8,7 @@
 
 import type { RollcallError } from "../../../base/lib/errors.ts";
 import type { InBag } from "../../../base/lib/bag.ts";
-import { assert } from "../../raft/assert.ts";
+import { assert } from "../../../base/lib/assert.ts";
 import type { CommandResult, Envelope } from "../../../state/machine/commands.ts";
 import { commandCount, hasPriority } from "../../../state/machine/command-facts.ts";
 

@@ -9,7 +9,7 @@ import { versionToWrite } from "../../../state/common/versions.ts";
 import { measureEnvelope } from "../../../state/machine/command-codec.ts";
 import { Bag } from "../../../base/lib/bag.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
-import { must } from "../../raft/assert.ts";
+import { must } from "../../../base/lib/assert.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Command, CommandResult } from "../../../state/machine/commands.ts";
 import type { Upgrades } from "../members/upgrades.ts";

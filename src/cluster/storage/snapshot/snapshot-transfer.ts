@@ -5,7 +5,7 @@
 
 import { crc32 } from "node:zlib";
 import { decode, encode } from "../../../base/lib/message-pack.ts";
-import { assert, must } from "../../raft/assert.ts";
+import { assert, must } from "../../../base/lib/assert.ts";
 import type { LogBase, SnapshotMeta } from "../../raft/types.ts";
 import type {
   Scheduler,

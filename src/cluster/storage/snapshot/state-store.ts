@@ -4,7 +4,7 @@
  * present one.
  */
 
-import { assert } from "../../raft/assert.ts";
+import { assert } from "../../../base/lib/assert.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
 import type {
   Scheduler,

@@ -8,7 +8,7 @@
 
 import { crc32 } from "node:zlib";
 import { decode, DecodeError, encode, type FieldReader } from "../../../base/lib/message-pack.ts";
-import { assert } from "../../raft/assert.ts";
+import { assert } from "../../../base/lib/assert.ts";
 import type { Entry, EntryId, HardState, Index, LogBase } from "../../raft/types.ts";
 import { entryToArray, readEntry } from "../../raft/wire.ts";
 import { mustHaveOurFormat, type Owner, storageFormat } from "../identity.ts";

@@ -6,7 +6,7 @@
  * are kept in `wal/damaged` until the member has recovered.
  */
 
-import { must } from "../../raft/assert.ts";
+import { must } from "../../../base/lib/assert.ts";
 import { entryBytes } from "../../raft/entry.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Clock, Scheduler } from "../../replica/ports.ts";

@@ -6,7 +6,7 @@
  * one. README.md shows the format; `scan.ts` reads it back.
  */
 
-import { assert, InvariantViolation, must } from "../../raft/assert.ts";
+import { assert, InvariantViolation, must } from "../../../base/lib/assert.ts";
 import { entryBytes } from "../../raft/entry.ts";
 import type { Clock, LogStore, LogWrite, Scheduler, StorageDone } from "../../replica/ports.ts";
 import type { LogBase } from "../../raft/types.ts";

@@ -3,6 +3,7 @@
  * settings of its own.
  */
 
+import { assert } from "../../../base/lib/assert.ts";
 import type { Instance, InstanceKey } from "../model.ts";
 import { FairQueue } from "../../common/fair-queue.ts";
 import { bytesOfService } from "../size.ts";
@@ -76,6 +77,7 @@ export class Catalog {
   }
 
   forget(service: Service): void {
+    assert(service.instanceCount === 0, "only a service without instances is forgotten");
     this.empty.delete(service);
     service.changeSettings(null, null);
     const namespace = this.#namespaces.get(service.namespace);

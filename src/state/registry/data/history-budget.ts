@@ -6,6 +6,7 @@
  * makes the same choice.
  */
 
+import { assert } from "../../../base/lib/assert.ts";
 import { DueHeap } from "../../common/due-heap.ts";
 import type { ChangedRecords } from "../../common/records.ts";
 import type { Usage } from "../../common/usage.ts";
@@ -79,6 +80,7 @@ export class HistoryBudget {
 
   #dropOldest(service: Service): void {
     const { history, historySlot: slot } = service;
+    assert(this.#services[slot] === service, "a service with a history has a slot of its own");
     const oldest = history.shift()!;
     this.#usage.historyBytes -= bytesOfLine(oldest.line);
     oldest.leaveHistory(this.#changed);

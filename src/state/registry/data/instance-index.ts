@@ -1,5 +1,6 @@
 /** Registrations by something that their instances have, such as their node. */
 
+import { assert } from "../../../base/lib/assert.ts";
 import type { Instance } from "../model.ts";
 import type { Registration } from "./registration.ts";
 
@@ -26,6 +27,8 @@ export class InstanceIndex {
     const key = this.#keyOf(registration.instance);
     if (key === null) return;
     const known = this.#byKey.get(key);
+    const isThere = known instanceof Set ? known.has(registration) : known === registration;
+    assert(isThere, "a registration leaves an index under the key with which it was added");
     if (known instanceof Set && known.size > 1) known.delete(registration);
     else this.#byKey.delete(key);
   }

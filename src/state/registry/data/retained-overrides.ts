@@ -6,6 +6,7 @@
  * Those of one token take no more than its quota.
  */
 
+import { assert } from "../../../base/lib/assert.ts";
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import { drainEndFields, overrideFields, readDrainEnd, readOverride, upToLastSet } from "../codec.ts";
@@ -149,8 +150,10 @@ export class RetainedOverrides {
   }
 
   #drop(retained: RetainedOverride): void {
-    this.#byKey.delete(retained.key);
-    if (retained.place !== null) this.#byPlace.delete(retained.place);
+    const { key, place } = retained;
+    assert(place === null || this.#at(place) === retained, "decisions that name a place are found by it");
+    this.#byKey.delete(key);
+    if (place !== null) this.#byPlace.delete(place);
     this.#bytes -= retained.bytes;
     this.#state.changed.remove(retained);
   }

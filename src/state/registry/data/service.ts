@@ -3,6 +3,7 @@
  * protection.
  */
 
+import { assert } from "../../../base/lib/assert.ts";
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import type { HistoryEntry } from "./history.ts";
 import { readSettings, settingsFields } from "../codec.ts";
@@ -109,14 +110,33 @@ export class Service extends Recorded {
   }
 
   remove(registration: Registration): void {
+    assert(
+      this.find(registration.instance.id) === registration,
+      "a service removes only its own registration",
+    );
     this.#registrations.delete(registration.instance.id);
     this.#instances.set(registration.instance.id, null);
     this.#byAddress?.delete(registration);
     this.#count(registration, -1);
+    assert(this.instanceCount > 0 || this.#hasNoCounts, "a service without instances counts none");
+  }
+
+  get #hasNoCounts(): boolean {
+    const { bytes, checkedCount, aliveCount, decidedCount } = this;
+    const counts = [
+      bytes,
+      checkedCount,
+      aliveCount,
+      decidedCount,
+      this.#heldCount,
+      ...Object.values(this.#counts),
+    ];
+    return counts.every((count) => count === 0);
   }
 
   /** Replaces the instance of a registration. */
   replace(registration: Registration, instance: Instance): void {
+    assert(this.find(instance.id) === registration, "an instance is replaced by one with the same id");
     this.#count(registration, -1);
     this.#byAddress?.delete(registration);
     registration.instance = instance;

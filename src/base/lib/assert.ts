@@ -5,7 +5,7 @@
  * input from the network does not break an invariant: it is ignored, and an event reports it.
  */
 
-/** Thrown when the core or the driver breaks its contract. Never caught: the process ends. */
+/** Thrown when Raft, its driver, the storage or the state machine breaks its contract. Never caught: the process ends. */
 export class InvariantViolation extends Error {
   override readonly name = "InvariantViolation";
 }
