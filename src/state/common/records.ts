@@ -78,6 +78,10 @@ export class ChangedRecords {
   #changed: Recorded[] = [];
   /** How many of them have been. */
   #done = 0;
+  /** To be encoded after those. Each has the number of ordinary records that take as long. */
+  readonly #large = new Map<Recorded, number>();
+  /** The keys of records that are gone, which `#encoded` does not know yet. */
+  readonly #removed: string[] = [];
   /** Encoded since changes were last taken. Null for a record that is gone. */
   #encoded = new Map<string, Uint8Array | null>();
   readonly #totals = new RecordTotals();
@@ -87,7 +91,7 @@ export class ChangedRecords {
 
   /** How many records have changed since they were last taken. */
   get count(): number {
-    return this.#changed.length - this.#done + this.#encoded.size;
+    return this.#changed.length - this.#done + this.#large.size + this.#removed.length + this.#encoded.size;
   }
 
   put(record: Recorded): void {
@@ -95,9 +99,22 @@ export class ChangedRecords {
     record.isChanged = true;
   }
 
+  /** For a record that takes as long to encode as `weight` ordinary ones. `settle` counts it so. */
+  putLarge(record: Recorded, weight: number): void {
+    record.isChanged = true;
+    this.#large.set(record, weight);
+  }
+
   /** At once, because another record may follow under the same key when an instance comes back. */
   remove(record: Recorded): void {
-    this.#replace(record, record.recordKey, null);
+    this.#replace(record, null);
+    this.#encoded.set(record.recordKey, null);
+  }
+
+  /** `remove` for one of very many records. It leaves most of the work to `settle`: 80 ms for 100,000 keys. */
+  removeSoon(record: Recorded): void {
+    this.#replace(record, null);
+    this.#removed.push(record.recordKey);
   }
 
   /** A record as it was read from a snapshot. */
@@ -122,21 +139,42 @@ export class ChangedRecords {
    * so this is called ahead of `hash` and `take`, a part in each turn.
    */
   settle(recordsMax: number): number {
-    const end = Math.min(this.#changed.length, this.#done + recordsMax);
-    const left = recordsMax - (end - this.#done);
+    let left = recordsMax - this.#noteRemoved(recordsMax);
+    const end = Math.min(this.#changed.length, this.#done + left);
+    left -= end - this.#done;
     for (; this.#done < end; this.#done += 1) this.encodeNow(this.#changed[this.#done]!);
     if (this.#done === this.#changed.length) {
       this.#changed = [];
       this.#done = 0;
     }
-    return this.#changed.length - this.#done + (this.#fieldHash?.settle(left) ?? 0);
+    let waiting = this.#removed.length + this.#changed.length - this.#done;
+    for (const [record, weight] of this.#large) {
+      if (left === 0) waiting += weight;
+      else {
+        this.encodeNow(record);
+        this.#large.delete(record);
+        left = Math.max(0, left - weight);
+      }
+    }
+    return waiting + (this.#fieldHash?.settle(left) ?? 0);
+  }
+
+  /** Returns how many removals it has noted. */
+  #noteRemoved(recordsMax: number): number {
+    const count = Math.min(recordsMax, this.#removed.length);
+    for (let i = 0; i < count; i += 1) this.#encoded.set(this.#removed.pop()!, null);
+    return count;
   }
 
   /** For a record whose fields are about to go, but not the record itself. */
   encodeNow(record: Recorded): void {
     if (!record.isChanged) return;
     const { recordKey: key } = record;
-    this.#replace(record, key, encodeRecord(key, record.recordValue()));
+    const bytes = encodeRecord(key, record.recordValue());
+    this.#replace(record, bytes);
+    // The removal of an earlier record with the same key must not come after this one.
+    this.#noteRemoved(Infinity);
+    this.#encoded.set(key, bytes);
   }
 
   /** 16 hex digits over all records. Takes as long as there are records to encode. */
@@ -160,13 +198,12 @@ export class ChangedRecords {
     return { puts, deletes, totals: { count: this.#totals.count, sum: this.#totals.sum } };
   }
 
-  /** `bytes`: null for a record that is gone. */
-  #replace(record: Recorded, key: string, bytes: Uint8Array | null): void {
+  /** Updates the totals. `bytes`: null for a record that is gone. */
+  #replace(record: Recorded, bytes: Uint8Array | null): void {
     record.isChanged = false;
     if (record.checksum !== null) this.#totals.subtract(record.checksum);
     record.checksum = bytes === null ? null : checksumOf(bytes);
     if (record.checksum !== null) this.#totals.add(record.checksum);
-    this.#encoded.set(key, bytes);
     this.#fieldHash?.count(record);
   }
 }

@@ -2,6 +2,7 @@
 
 import { joinNames, splitNames } from "../../base/lib/names.ts";
 import { keyRoots, type KeyRange } from "./model.ts";
+import { fromByteString } from "./node-names.ts";
 import type { KeyspaceView } from "./view.ts";
 
 export interface ConfigurationName {
@@ -17,7 +18,7 @@ export function nacosKeyName(first: string, ...others: readonly string[]): strin
 
 /** The names that `nacosKeyName` has joined. */
 export function namesInKey(keyName: string): readonly string[] {
-  return splitNames(Buffer.from(keyName.slice(keyRoots.nacos.length), "latin1").toString());
+  return splitNames(fromByteString(keyName.slice(keyRoots.nacos.length)));
 }
 
 /** All keys whose names begin with these names. */

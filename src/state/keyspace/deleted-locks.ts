@@ -5,6 +5,7 @@
 
 import { AgedMap } from "../../base/lib/aged-map.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
+import { uint32At } from "../../base/lib/uint32-at.ts";
 import { numberKey, Recorded, type ChangedRecords } from "../common/records.ts";
 import { keyspaceLimits } from "./limits.ts";
 import { keyRoots, type Key, type LockDelay } from "./model.ts";
@@ -65,7 +66,7 @@ export class DeletedLocks {
   /** `modRevision`: the change from which the delay counts. A key without a delay leaves nothing. */
   note({ name, value }: Key, modRevision: number, now: number): void {
     if (!name.startsWith(keyRoots.consul) || value.length < delayOffset + 4) return;
-    const lockDelayMs = new DataView(value.buffer, value.byteOffset).getUint32(delayOffset);
+    const lockDelayMs = uint32At(value, delayOffset);
     if (lockDelayMs < keyspaceLimits.lockDelayMsMin) return;
     const lock = new DeletedLock(this.#sequence + 1, name, now, { modRevision, lockDelayMs });
     const earlier = this.#byName.get(name);

@@ -12,6 +12,7 @@ import { keyspaceLimits } from "./limits.ts";
 import { keyRoots, type DescribedInstance, type Key } from "./model.ts";
 import { StoredKey } from "./stored-key.ts";
 import { isUserKey } from "./user-keys.ts";
+import type { Registration } from "../registry/data/registration.ts";
 import { bytesOfInstance, growthBy } from "../registry/size.ts";
 import { isInForce } from "../common/versions.ts";
 import type { Growth } from "../common/quotas.ts";
@@ -22,11 +23,18 @@ interface Change {
   readonly after: StoredKey | null;
 }
 
+interface OpenChange extends Change {
+  after: StoredKey | null;
+}
+
 export class KeyChanges {
   readonly #context: KeyspaceContext;
   readonly #keyspace: Keyspace;
-  /** By the name of the key. */
-  readonly #touched = new Map<string, { readonly before: StoredKey | null; after: StoredKey | null }>();
+  /** One for each key, in the order of their first changes. */
+  #touched: OpenChange[] = [];
+  /** The first of `#touched`, by the name of the key. A single delete never fills it, which saves 30 ms for 100,000 keys. */
+  readonly #byName = new Map<string, OpenChange>();
+  #hasPut = false;
   /** Leases to be renewed. */
   readonly #renewed = new Set<string>();
   /** The instances that new keys describe, by the name of the key. */
@@ -65,6 +73,7 @@ export class KeyChanges {
     if (described === "same" && present !== null) key.announce(present.incarnation, present.displaced);
     if (typeof described === "string") this.#described.delete(name);
     else this.#described.set(name, described);
+    this.#hasPut = true;
     this.#remember(name, present, key);
     this.#keyspace.keys.set(key);
     return key;
@@ -81,9 +90,14 @@ export class KeyChanges {
     return present !== null && value.length === 0 ? present.owner : state.ownerFor(envelope);
   }
 
-  delete(key: StoredKey): void {
-    this.#remember(key.name, key, null);
-    this.#keyspace.keys.delete(key.name);
+  /** `keys`: all keys of one range, in order. */
+  delete(keys: readonly StoredKey[]): void {
+    const [first, last] = [keys[0], keys.at(-1)];
+    if (first === undefined || last === undefined) return;
+    if (this.#touched.length === 0) this.#touched = keys.map((before) => ({ before, after: null }));
+    else for (const key of keys) this.#remember(key.name, key, null);
+    if (first === last) this.#keyspace.keys.delete(first.name);
+    else this.#keyspace.keys.deleteRange(first.name, `${last.name}\0`);
   }
 
   /** For entries from before version 4 of the commands. */
@@ -93,8 +107,18 @@ export class KeyChanges {
 
   /** Why the changes are too large; null if they are not. */
   fault(): Failure | null {
-    const { transactionBytes, keyspaceBytes, leaseBytes } = keyspaceLimits;
+    const { transactionBytes } = keyspaceLimits;
+    const changes = this.#changes();
+    const isSplit = isInForce("largeDeletes", this.#context.state.counters);
     let changed = 0;
+    for (const change of changes) if (!isSplit || !mayComeLater(change)) changed += bytesOfChange(change);
+    if (changed <= transactionBytes) return this.#hasPut ? this.#growthFault(changes) : null;
+    const detail = `the transaction changes ${changed} bytes, more than ${transactionBytes}; split it`;
+    return failure("too_large", detail);
+  }
+
+  #growthFault(changes: readonly Change[]): Failure | null {
+    const { keyspaceBytes, leaseBytes } = keyspaceLimits;
     let growth = 0;
     const ofLeases = new Map<string, number>();
     const count = (key: Key | null, sign: 1 | -1): void => {
@@ -103,17 +127,10 @@ export class KeyChanges {
       growth += sign * bytes;
       if (key.lease !== "") ofLeases.set(key.lease, (ofLeases.get(key.lease) ?? 0) + sign * bytes);
     };
-    const isSplit = isInForce("largeDeletes", this.#context.state.counters);
-    for (const change of this.#changes()) {
-      if (!isSplit || !mayComeLater(change)) changed += bytesOfChange(change);
-      count(change.before, -1);
-      count(change.after, 1);
+    for (const { before, after } of changes) {
+      count(before, -1);
+      count(after, 1);
     }
-    if (changed > transactionBytes)
-      return failure(
-        "too_large",
-        `the transaction changes ${changed} bytes, more than ${transactionBytes}; split it`,
-      );
     if (growth > 0 && this.#keyspace.bytes + growth > keyspaceBytes)
       return failure("storage_full", `all keys together may take ${keyspaceBytes} bytes; delete some`);
     for (const [id, bytes] of ofLeases) {
@@ -121,9 +138,7 @@ export class KeyChanges {
         return failure("too_large", `the keys of one lease may take ${leaseBytes} bytes; use several leases`);
     }
     const { quotas } = this.#context.state;
-    return quotas.size === 0
-      ? null
-      : quotas.fault(this.#changes().flatMap((change) => this.#growthBy(change)));
+    return quotas.size === 0 ? null : quotas.fault(changes.flatMap((change) => this.#growthBy(change)));
   }
 
   /** With the instances that the keys describe. They are registered later, when nothing can be refused any more. */
@@ -176,31 +191,39 @@ export class KeyChanges {
 
   /** Removals come last, so that an instance stays when a transaction moves it to another key. */
   #changeInstances(changes: readonly Change[]): void {
-    const former = new Set(changes.map(({ before }) => before && instanceOf(this.#context, before)));
+    const former = new Set<Registration>();
+    for (const { before } of changes) {
+      const registration = before && instanceOf(this.#context, before);
+      if (registration !== null) former.add(registration);
+    }
     for (const change of changes) this.#keyspace.noteChange(change);
     for (const { after } of changes) {
       const described = after && this.#described.get(after.name);
       const granted = described && this.#keyspace.lease(after.lease);
       if (granted) announce(this.#context, after, described, granted.lease);
     }
-    for (const registration of former)
-      if (registration !== null) followRemainingKeys(this.#context, registration);
+    for (const registration of former) followRemainingKeys(this.#context, registration);
   }
 
   undo(): void {
-    for (const [name, { before }] of this.#touched) {
-      if (before === null) this.#keyspace.keys.delete(name);
+    for (const { before, after } of this.#changes()) {
+      if (before === null) this.#keyspace.keys.delete(after!.name);
       else this.#keyspace.keys.set(before);
     }
   }
 
-  #changes(): Change[] {
-    return [...this.#touched.values()].filter(({ before, after }) => before !== after);
+  #changes(): readonly Change[] {
+    // Only a put can be undone by a later delete.
+    return this.#hasPut ? this.#touched.filter(({ before, after }) => before !== after) : this.#touched;
   }
 
   #remember(name: string, before: StoredKey | null, after: StoredKey | null): void {
-    const known = this.#touched.get(name);
-    if (known === undefined) this.#touched.set(name, { before, after });
+    for (let i = this.#byName.size; i < this.#touched.length; i += 1) {
+      const change = this.#touched[i]!;
+      this.#byName.set((change.before ?? change.after)!.name, change);
+    }
+    const known = this.#byName.get(name);
+    if (known === undefined) this.#touched.push({ before, after });
     else known.after = after;
   }
 }
@@ -232,7 +255,7 @@ function inEvents(changes: readonly Change[]): readonly (readonly Change[])[] {
 export function deleteKeysOf(context: KeyspaceContext, incarnation: number): void {
   for (const key of context.keyspace.keysOf(incarnation)) {
     const changes = new KeyChanges(context);
-    changes.delete(key);
+    changes.delete([key]);
     changes.commit();
   }
 }

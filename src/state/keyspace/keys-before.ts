@@ -5,7 +5,7 @@ import type { ServiceEvent } from "../registry/commands.ts";
 import type { KeysEvent } from "./commands.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { Key, KeyRange } from "./model.ts";
-import type { KeyQuery, KeysFound } from "./view.ts";
+import { withinLimit, type KeyQuery, type KeysFound } from "./view.ts";
 
 /**
  * Visits the later changes, and of the other keys only as many as `Keyspace.find` does.
@@ -35,7 +35,7 @@ export function keysBefore(
   const present = keyspace.find(range, { ...query, limit: limit + replaced });
   const keys = [...present.keys.filter(({ name }) => !earlier.has(name)), ...restored];
   keys.sort((left, right) => compareText(left.name, right.name));
-  return { keys: keys.slice(0, limit), count: present.count - replaced + restored.length };
+  return { keys: withinLimit(keys, query), count: present.count - replaced + restored.length };
 }
 
 export function isWithin({ name, end }: KeyRange, key: string): boolean {

@@ -11,10 +11,18 @@ import { AnnouncingKeys } from "./announcing-keys.ts";
 import type { KeysEvent } from "./commands.ts";
 import { DeletedLocks } from "./deleted-locks.ts";
 import type { KeyLease } from "./key-lease.ts";
-import { keyRoots, type Key, type KeyChange, type KeyRange, type KeyRoot, type Lease } from "./model.ts";
+import {
+  keyRoots,
+  prefixRange,
+  type Key,
+  type KeyChange,
+  type KeyRange,
+  type KeyRoot,
+  type Lease,
+} from "./model.ts";
 import { SortedKeys } from "./sorted-keys.ts";
 import type { StoredKey } from "./stored-key.ts";
-import type { KeyQuery, KeysFound } from "./view.ts";
+import { withinLimit, type KeyQuery, type KeysFound } from "./view.ts";
 import { isDeletedConfiguration, namespaceOfKey } from "./user-keys.ts";
 
 /** The state and the entry that a command on keys works with. A key can announce an instance, hence the registry. */
@@ -89,25 +97,36 @@ export class Keyspace {
     if (key !== null) yield key;
   }
 
-  /** See `KeyQuery`. Without `except`, the keys beyond the limit are counted without a visit. */
-  find(range: KeyRange, { limit = Infinity, except, exceptAnnouncing }: KeyQuery): KeysFound {
-    const keys: Key[] = [];
-    let count = 0;
-    for (const key of this.range(range)) {
-      if (except?.(key) === true || (key.incarnation !== 0 && exceptAnnouncing?.(key) === true)) continue;
-      count += 1;
-      if (count <= limit) keys.push(key);
-      else if (except === undefined && range.end !== undefined)
-        return { keys, count: keys.length + this.#countFrom(key.name, range.end, exceptAnnouncing) };
+  /** See `KeyQuery`. Without `except`, it visits only the keys that announce an instance. */
+  find(range: KeyRange, query: KeyQuery): KeysFound {
+    const { name, end } = range;
+    const { limit = Infinity, fromEnd, separator = "", except, exceptAnnouncing } = query;
+    if (end === undefined || except !== undefined || separator !== "") {
+      const keys = this.#visit(range, query);
+      return { keys: withinLimit(keys, query), count: keys.length };
     }
-    return { keys, count };
+    const hidden = new Set(exceptAnnouncing && this.#announcingKeys.list(name, end).filter(exceptAnnouncing));
+    const keys = this.keys.list(name, end, limit + hidden.size, fromEnd);
+    const shown = hidden.size === 0 ? keys : keys.filter((key) => !hidden.has(key));
+    return { keys: withinLimit(shown, query), count: this.keys.count(name, end) - hidden.size };
   }
 
-  #countFrom(name: string, end: string, exceptAnnouncing: KeyQuery["exceptAnnouncing"]): number {
-    let count = this.keys.count(name, end);
-    if (exceptAnnouncing !== undefined)
-      for (const key of this.#announcingKeys.range(name, end)) if (exceptAnnouncing(key)) count -= 1;
-    return count;
+  /** The keys that the query asks for, without its limit. */
+  #visit(range: KeyRange, { separator = "", except, exceptAnnouncing }: KeyQuery): Key[] {
+    const found: Key[] = [];
+    for (let rest: KeyRange | null = range; rest !== null;) {
+      const keys = this.range(rest);
+      rest = null;
+      for (const key of keys) {
+        if (except?.(key) === true || (key.incarnation !== 0 && exceptAnnouncing?.(key) === true)) continue;
+        found.push(key);
+        const at = separator === "" ? -1 : key.name.indexOf(separator, range.name.length);
+        if (at < 0) continue;
+        rest = { name: prefixRange(key.name.slice(0, at + separator.length)).end, end: range.end };
+        break;
+      }
+    }
+    return found;
   }
 
   /** Updates everything that depends on `keys` after a change. */
@@ -119,7 +138,8 @@ export class Keyspace {
     readonly after: StoredKey | null;
   }): void {
     if (before !== null) {
-      this.#changed.remove(before);
+      if (after === null) this.#changed.removeSoon(before);
+      else this.#changed.remove(before);
       this.#unindex(before);
     }
     if (after !== null) {
@@ -142,8 +162,8 @@ export class Keyspace {
   }
 
   #index(key: StoredKey): void {
-    this.#count(key, 1);
-    const lease = this.lease(key.lease);
+    const lease = this.#leaseOf(key);
+    this.#count(key, lease, 1);
     lease?.keys.add(key.name);
     if (key.incarnation === 0) return;
     lease?.describing.add(key.name);
@@ -152,15 +172,20 @@ export class Keyspace {
   }
 
   #unindex(key: StoredKey): void {
-    this.#count(key, -1);
-    const lease = this.lease(key.lease);
+    const lease = this.#leaseOf(key);
+    this.#count(key, lease, -1);
     lease?.keys.delete(key.name);
+    if (key.incarnation === 0) return;
     lease?.describing.delete(key.name);
     this.announcing.delete(key);
-    if (key.incarnation !== 0) this.#announcingKeys.delete(key.name);
+    this.#announcingKeys.delete(key.name);
   }
 
-  #count(key: StoredKey, sign: 1 | -1): void {
+  #leaseOf({ lease }: StoredKey): KeyLease | null {
+    return lease === "" ? null : this.lease(lease);
+  }
+
+  #count(key: StoredKey, lease: KeyLease | null, sign: 1 | -1): void {
     const { displaced: declared } = key;
     const bytes = sign * (bytesOf(key) + (declared === null ? 0 : bytesOfInstance({ declared })));
     this.bytes += bytes;
@@ -168,7 +193,6 @@ export class Keyspace {
     if (isDeletedConfiguration(key.name))
       this.#usage.addToPool("deletedConfigurations", key.owner, sign, bytes);
     else this.#usage.add(holderOf(key), 0, bytes);
-    const lease = this.lease(key.lease);
     if (lease !== null) lease.bytes += bytes;
   }
 }

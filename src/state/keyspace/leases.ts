@@ -97,7 +97,7 @@ export function endLease(
   for (const name of lease.sortedKeys()) {
     const key = keyspace.keys.get(name)!;
     if (kept.has(name)) changes.put(name, { value: key.value, lease: "" }, "same");
-    else if (lease.lease.atEnd === "delete") changes.delete(key);
+    else if (lease.lease.atEnd === "delete") changes.delete([key]);
     else changes.put(name, { value: key.value, lease: "" }, "none");
   }
   changes.commit({ isEndOfLease: true });

@@ -180,10 +180,12 @@ class Run {
 
   #delete(operation: DeleteRange): OperationResult {
     if (isInForce("largeDeletes", this.#context.state.counters)) this.#mustHaveRoomToDelete(operation);
-    const deleted = [...this.#range(operation)];
+    const { name, end } = operation;
+    const deleted = end === undefined ? [...this.#range(operation)] : this.#keyspace.keys.list(name, end);
+    if (end !== undefined) this.#countVisits(deleted.length);
     for (const key of deleted) this.#mustBeAllowed(key);
     const before = operation.withBefore === true ? deleted.map((key) => this.#addToResult(key)) : [];
-    for (const key of deleted) this.#changes.delete(key);
+    this.#changes.delete(deleted);
     return { kind: "delete", count: deleted.length, before };
   }
 
@@ -211,16 +213,21 @@ class Run {
   #range({ name, end }: KeyRange): Iterable<StoredKey> {
     if (end !== undefined) return this.#visit(this.#keyspace.keys.range(name, end));
     const key = this.#keyspace.keys.get(name);
-    return key === null ? [] : [this.#visited(key)];
+    if (key === null) return [];
+    this.#countVisits(1);
+    return [key];
   }
 
   *#visit(keys: Iterable<StoredKey>): Generator<StoredKey> {
-    for (const key of keys) yield this.#visited(key);
+    for (const key of keys) {
+      this.#countVisits(1);
+      yield key;
+    }
   }
 
-  #visited(key: StoredKey): StoredKey {
-    this.#visits += 1;
-    if (this.#visits <= keyspaceLimits.keysVisited) return key;
+  #countVisits(count: number): void {
+    this.#visits += count;
+    if (this.#visits <= keyspaceLimits.keysVisited) return;
     throw new Refused(
       failure("too_large", `the transaction looks at more than ${keyspaceLimits.keysVisited} keys; split it`),
     );

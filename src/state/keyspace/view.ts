@@ -6,12 +6,25 @@ import type { Key, KeyRange, Lease, KeyRoot, LockDelay } from "./model.ts";
 export interface KeyQuery {
   /** At most this many keys; 0 to only count them. */
   readonly limit?: number | undefined;
+  /** The limit keeps the last keys instead of the first. They still come in order of their names. */
+  readonly fromEnd?: boolean | undefined;
+  /**
+   * Keys with the same name up to this text, after the beginning of the range, are a folder. Only its first key is
+   * found, and counts. Not together with `at`.
+   */
+  readonly separator?: string | undefined;
   /** The state at this revision instead of the present one. It must not be a later one. */
   readonly at?: number | undefined;
   /** Leaves out the keys for which it returns true. They do not count either. */
   readonly except?: ((key: Key) => boolean) | undefined;
   /** As `except`, if it is true only for keys that announce an instance. The others are then counted without a visit. */
   readonly exceptAnnouncing?: ((key: Key) => boolean) | undefined;
+}
+
+/** The part of these keys that the limit of the query keeps. */
+export function withinLimit(keys: readonly Key[], { limit = Infinity, fromEnd }: KeyQuery): readonly Key[] {
+  if (keys.length <= limit) return keys;
+  return fromEnd === true ? keys.slice(keys.length - limit) : keys.slice(0, limit);
 }
 
 export interface KeysFound {

@@ -23,6 +23,9 @@ export const eventLimits = {
   keptMsBefore4: 600_000,
 } as const;
 
+/** From this many changes on, an event takes milliseconds to encode. */
+const largeEventChanges = 1_000;
+
 export class EventWindow {
   readonly #changed: ChangedRecords;
   /** In order of revision. The places of dropped events at the start are empty. */
@@ -66,7 +69,9 @@ export class EventWindow {
       return single;
     }
     const block = this.#newestBlock?.isOpen === true ? this.#newestBlock : new EventBlock();
-    this.#changed.put(block);
+    const changes = event.type === "keys" ? event.changes.length : 1;
+    if (changes < largeEventChanges) this.#changed.put(block);
+    else this.#changed.putLarge(block, changes);
     return block.add(event, now);
   }
 

@@ -48,6 +48,32 @@ test("a large delete changes nothing if the rest of its transaction fails, or it
   expect([harness.registry.revision, harness.registry.keys(prefix)?.count]).toEqual([revision, 1_000]);
 });
 
+test("the records of a large delete are encoded in parts, and a key that returns meanwhile is stored", () => {
+  const harness = new Harness();
+  const names = fill(harness, 6_000, "x".repeat(2_000));
+  harness.save();
+  const { registry } = harness;
+  harness.ok(transaction([{ kind: "delete", ...prefix }]));
+  harness.ok(transaction([put(names[0]!, "back")]));
+  const left = [registry.settle(0)];
+  while (left.at(-1)! > 0) left.push(registry.settle(1_000));
+  expect(left[0]).toBeGreaterThan(11_000);
+  // One event has about 1,800 of these keys.
+  expect(Math.max(...left.slice(1).map((now, i) => left[i]! - now))).toBeLessThan(3_000);
+  harness.restart();
+  expect(inWords(harness.registry.keys(prefix)!.keys)).toEqual(["app/000000=back"]);
+  expect(harness.registry.stateHash()).toBe(registry.stateHash());
+});
+
+test("a key that one transaction deletes by prefix and writes again has one change", () => {
+  const harness = new Harness();
+  const names = fill(harness, 3, "old");
+  harness.ok(transaction([{ kind: "delete", ...prefix }, put(names[1]!, "new")]));
+  expect(harness.events).toMatchObject([
+    { changes: names.map((name, i) => ({ before: { name }, after: i === 1 ? { name, version: 1 } : null })) },
+  ]);
+});
+
 test("a large delete is refused while a member of 1.4.0 must apply it too", () => {
   const harness = new Harness(versionBefore("largeDeletes"));
   fill(harness, 500, "x".repeat(10_000));

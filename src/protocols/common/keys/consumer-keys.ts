@@ -11,7 +11,7 @@ import { isWithin } from "../../../state/keyspace/keys-before.ts";
 import type { Key, KeyRange } from "../../../state/keyspace/model.ts";
 import { declarationDefaults } from "../../../state/registry/declaration.ts";
 import { effective, type Instance, type InstanceKey } from "../../../state/registry/model.ts";
-import type { KeyQuery, KeysFound } from "../../../state/keyspace/view.ts";
+import { withinLimit, type KeyQuery, type KeysFound } from "../../../state/keyspace/view.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 import type { Consumed } from "../../../serving/clients/clients.ts";
 import type { Caller } from "../../../serving/contract.ts";
@@ -57,17 +57,21 @@ export function shownService(range: KeyRange): string | null {
   return listingOf(range)?.service ?? null;
 }
 
-/** Like `registry.keys`, as consumers see them. The keys that are made from instances have no old revisions. */
+/**
+ * Like `registry.keys`, as consumers see them. The keys that are made from instances have no old revisions, and their
+ * folders come with all their keys.
+ */
 export function readKeys(
   registry: MachineView,
   range: KeyRange,
-  { limit = Infinity, at }: Pick<KeyQuery, "limit" | "at"> = {},
+  query: Omit<KeyQuery, "except" | "exceptAnnouncing"> = {},
 ): KeysFound | null {
+  const { limit, fromEnd, separator, at } = query;
   const listing = listingOf(range);
   const exceptAnnouncing =
     range.end === undefined ? undefined : (key: Key): boolean => isDrained(registry, key);
   if (listing === null || (at !== undefined && at !== registry.revision))
-    return registry.keys(range, { limit, at, exceptAnnouncing });
+    return registry.keys(range, { limit, fromEnd, separator, at, exceptAnnouncing });
   const keys = new Map<string, Key>();
   for (const service of servicesOf(registry, listing)) {
     for (const instance of shownAmong(registry, listing, candidatesOf(registry, listing, service))) {
@@ -77,7 +81,7 @@ export function readKeys(
   }
   for (const key of registry.keys(range, { exceptAnnouncing })?.keys ?? []) keys.set(key.name, key);
   const sorted = [...keys.values()].sort((left, right) => compareText(left.name, right.name));
-  return { keys: sorted.slice(0, limit), count: sorted.length };
+  return { keys: withinLimit(sorted, query), count: sorted.length };
 }
 
 function candidatesOf(registry: MachineView, listing: Listing, service: string): readonly Instance[] {
