@@ -4,8 +4,10 @@
  */
 
 import { RollcallError } from "../../../base/lib/errors.ts";
+import { uint32At } from "../../../base/lib/uint32-at.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import { keyRoots, type Comparison, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
+import { fromByteString } from "../../../state/keyspace/node-names.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 import { readKeys, shownService } from "../../common/keys/consumer-keys.ts";
 import { readLimits } from "../../common/read-budget.ts";
@@ -44,17 +46,16 @@ export function packContent({ flags, lockIndex, lockDelayMs, value }: Content): 
 }
 
 export function entryOf({ name, createRevision, modRevision, lease, value }: Key): Entry {
-  const stored = Buffer.from(value.buffer, value.byteOffset, value.length);
   // Too short for a head, so it was not written by this gateway.
-  const bytes = stored.length < headBytes ? Buffer.concat([Buffer.alloc(headBytes), stored]) : stored;
+  const bytes = value.length < headBytes ? Buffer.concat([Buffer.alloc(headBytes), value]) : value;
   return {
     name: name.slice(keyRoots.consul.length),
     createRevision,
     modRevision,
     session: lease.slice(keyRoots.consul.length),
-    flags: bytes.readBigUInt64BE(),
-    lockIndex: bytes.readUInt32BE(8),
-    lockDelayMs: bytes.readUInt32BE(12),
+    flags: (BigInt(uint32At(bytes, 0)) << 32n) | BigInt(uint32At(bytes, 4)),
+    lockIndex: uint32At(bytes, 8),
+    lockDelayMs: uint32At(bytes, 12),
     value: bytes.subarray(headBytes),
   };
 }
@@ -81,9 +82,9 @@ export function sameHeadAs(key: Key | null): readonly Comparison[] | null {
 /** The flags of keys with a lock, in all of HashiCorp's and libkv's clients. They touch no other keys. */
 const lockFlags = 3304740253564472344n;
 
-/** The keys in a range, and those that instances have for consumers of rpcx. */
-export function keysIn(registry: MachineView, range: KeyRange): readonly Key[] {
-  const keys = readKeys(registry, range)?.keys ?? [];
+/** The keys in a range, and those that instances have for consumers of rpcx. `separator`: see `KeyQuery`. */
+export function keysIn(registry: MachineView, range: KeyRange, separator = ""): readonly Key[] {
+  const keys = readKeys(registry, range, { separator })?.keys ?? [];
   if (shownService(range) === null) return keys;
   return keys.map((key) => {
     // Not `key`, which would refuse a token that may read only the service.
@@ -106,17 +107,18 @@ export function nameBytes(text: string): string {
 }
 
 export function nameText(name: string): string {
-  return Buffer.from(name, "latin1").toString();
+  return fromByteString(name);
 }
 
-/** As JSON. The flags have more digits than a number can hold. */
+/** As JSON. The flags can have more digits than a number holds. But raw JSON makes `JSON.stringify` several times slower. */
 export function entryJson(entry: Entry) {
+  const flags = Number(entry.flags);
   return {
     LockIndex: entry.lockIndex,
     Key: nameText(entry.name),
-    Flags: JSON.rawJSON(String(entry.flags)),
-    Value: entry.value.length === 0 ? null : Buffer.from(entry.value).toString("base64"),
-    ...(entry.session !== "" && { Session: entry.session }),
+    Flags: Number.isSafeInteger(flags) ? flags : JSON.rawJSON(String(entry.flags)),
+    Value: entry.value.length === 0 ? null : entry.value.toBase64(),
+    Session: entry.session === "" ? undefined : entry.session,
     CreateIndex: toIndex(entry.createRevision),
     ModifyIndex: toIndex(entry.modRevision),
   };

@@ -39,12 +39,12 @@ export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
   const range = rangeOf(call, name);
   const headers = queryHeaders(call, name === asked.name ? revision : presentRevision(call.caller, range));
   const ranges = rangesToRead(call, meant);
-  const keys = keysInAll(call.caller, ranges);
+  // Consul accepts the misspelling too.
+  const separator = nameBytes(call.query.get("separator") ?? call.query.get("seperator") ?? "");
+  const keys = keysInAll(call.caller, ranges, isList ? separator : "");
   for (const one of ranges) recordConsumer(call.caller, one);
   if (keys.length === 0 && isList && name === "") return json(200, [], headers);
   if (keys.length === 0) return { kind: "whole", status: 404, headers, content: null };
-  // Consul accepts the misspelling too.
-  const separator = call.query.get("separator") ?? call.query.get("seperator") ?? "";
   if (isList) return longJson(call, 200, folders(keys, ranges, separator), headers);
   const entries = entriesOf(keys);
   if (!hasFlag(call, "raw") || range.end !== undefined)
@@ -59,9 +59,9 @@ function rangesToRead(call: ConsulCall, key: MeantKey): readonly KeyRange[] {
   return ranges[0]!.end === undefined ? ranges.slice(0, 1) : ranges;
 }
 
-/** In the order of their names, each once. */
-function keysInAll({ view }: Caller, ranges: readonly KeyRange[]): readonly Key[] {
-  if (ranges.length === 1) return keysIn(view, ranges[0]!);
+/** In the order of their names, each once. With a separator, it may leave out all but the first key of each folder. */
+function keysInAll({ view }: Caller, ranges: readonly KeyRange[], separator = ""): readonly Key[] {
+  if (ranges.length === 1) return keysIn(view, ranges[0]!, separator);
   const byName = new Map(ranges.flatMap((range) => keysIn(view, range)).map((key) => [key.name, key]));
   return [...byName.values()].sort((left, right) => compareText(left.name, right.name));
 }
@@ -119,16 +119,17 @@ function folders(
   ranges: readonly KeyRange[],
   separator: string,
 ): Iterable<string | undefined> {
-  const separatorBytes = nameBytes(separator);
+  const textOf = (name: string): string => nameText(name.slice(keyRoots.consul.length));
+  if (separator === "") return keys.values().map(({ name }) => textOf(name));
   const seen = new Set<string>();
   return keys.values().map(({ name }) => {
     const start = Math.max(...ranges.map((range) => (name.startsWith(range.name) ? range.name.length : 0)));
-    const end = separator === "" ? -1 : name.indexOf(separatorBytes, start);
-    const whole = end < 0 ? name : name.slice(0, end + separatorBytes.length);
-    const text = nameText(whole.slice(keyRoots.consul.length));
-    if (seen.has(text)) return undefined;
-    seen.add(text);
-    return text;
+    const end = name.indexOf(separator, start);
+    if (end < 0) return textOf(name);
+    const folder = name.slice(0, end + separator.length);
+    if (seen.has(folder)) return undefined;
+    seen.add(folder);
+    return textOf(folder);
   });
 }
 
