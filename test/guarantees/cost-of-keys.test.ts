@@ -3,6 +3,9 @@
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { readKeys } from "../../src/protocols/common/keys/consumer-keys.ts";
+import { keysIn } from "../../src/protocols/consul/keys/entry.ts";
+import { rangeRequest, sortOrders } from "../../src/protocols/etcd/messages.ts";
+import { partToRead } from "../../src/protocols/etcd/range.ts";
 import { Rights } from "../../src/serving/access/rights.ts";
 import type { Caller } from "../../src/serving/contract.ts";
 import { policies } from "../../src/serving/policy.ts";
@@ -40,6 +43,33 @@ function filled(count: number): { readonly registry: MachineView; readonly earli
   return { registry: harness.registry, earlier };
 }
 
+/** Returns a function that says how many keys a read has taken from the sorted keys. */
+function countVisits(): (read: () => void) => number {
+  const [inRange, inList] = [
+    Reflect.get(SortedKeys.prototype, "range"),
+    Reflect.get(SortedKeys.prototype, "list"),
+  ];
+  const spies = [vi.spyOn(SortedKeys.prototype, "range"), vi.spyOn(SortedKeys.prototype, "list")] as const;
+  onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
+  let visits = 0;
+  spies[0].mockImplementation(function* (this: SortedKeys, name, end) {
+    for (const key of inRange.call(this, name, end)) {
+      visits += 1;
+      yield key;
+    }
+  });
+  spies[1].mockImplementation(function (this: SortedKeys, ...given) {
+    const keys = inList.apply(this, given);
+    visits += keys.length;
+    return keys;
+  });
+  return (read) => {
+    visits = 0;
+    read();
+    return visits;
+  };
+}
+
 test.for<[what: string, read: (registry: MachineView, earlier: number) => number | undefined]>([
   ["a count", (registry) => readKeys(registry, range, { limit: 0 })?.count],
   ["a page", (registry) => readKeys(registry, range, { limit: 10 })?.count],
@@ -48,24 +78,44 @@ test.for<[what: string, read: (registry: MachineView, earlier: number) => number
     "a page with a limited token",
     (registry) => readKeys(withToken(registry, "app/"), range, { limit: 10 })?.count,
   ],
+  [
+    "the last key",
+    (registry) => {
+      const request = { ...rangeRequest.decode(bytes("")), limit: 1, sortOrder: sortOrders.descending };
+      return readKeys(registry, range, partToRead(request))?.count;
+    },
+  ],
 ])("%s visits as many keys in a large range as in a small one", ([, read]) => {
-  const keysIn = Reflect.get(SortedKeys.prototype, "range");
-  const ranges = vi.spyOn(SortedKeys.prototype, "range");
-  onTestFinished(() => ranges.mockRestore());
+  const visits = countVisits();
   const [few, many] = [100, 5_000].map((count) => {
     const { registry, earlier } = filled(count);
-    let visits = 0;
-    ranges.mockImplementation(function* (this: SortedKeys, name, end) {
-      for (const key of keysIn.call(this, name, end)) {
-        visits += 1;
-        yield key;
-      }
-    });
-    expect(read(registry, earlier)).toBe(count);
-    return visits;
+    return visits(() => expect(read(registry, earlier)).toBe(count));
   });
   expect(few).toBeGreaterThan(0);
   expect(many, "it visits more keys in a larger range").toBe(few);
+});
+
+test("a list of folders visits as many keys for large folders as for small ones", () => {
+  const visits = countVisits();
+  const [few, many] = [100, 5_000].map((count) => {
+    const harness = new Harness();
+    harness.ok(transaction(Array.from({ length: count }, (_, i) => put(`${range.name}${i % 20}/${i}`, ""))));
+    return visits(() => expect(keysIn(harness.registry, range, "/")).toHaveLength(20));
+  });
+  expect([few, many]).toEqual([20, 20]);
+});
+
+test("a delete by prefix searches as often for many keys as for a few", () => {
+  const searches = vi.spyOn(SortedKeys.prototype, "get");
+  onTestFinished(() => searches.mockRestore());
+  const [few, many] = [100, 5_000].map((count) => {
+    const harness = new Harness();
+    harness.ok(transaction(Array.from({ length: count }, (_, i) => put(`${range.name}${i}`, ""))));
+    searches.mockClear();
+    expect(harness.ok(transaction([{ kind: "delete", ...range }])).results).toMatchObject([{ count }]);
+    return searches.mock.calls.length;
+  });
+  expect(many).toBe(few);
 });
 
 test("a token that covers only a part of a range counts only that part", () => {
@@ -89,6 +139,12 @@ test("pages and counts equal a full scan at every revision, also after a restart
       const announces = (key: Key): boolean => registry.instanceOf(key) !== null;
       const shown = scan.filter((key) => !announces(key));
       expect(registry.keys(all, { limit: 0, exceptAnnouncing: announces })?.count).toBe(shown.length);
+      const firstOfEach = Map.groupBy(shown, ({ name }) => /^[^/]*\/?/.exec(name)![0]).values();
+      const folders = firstOfEach.map(([first]) => first).toArray();
+      for (const hide of [{ exceptAnnouncing: announces }, { except: announces }]) {
+        expect(registry.keys(all, { ...hide, limit: 2, fromEnd: true })?.keys).toEqual(shown.slice(-2));
+        expect(registry.keys(all, { ...hide, separator: "/" })?.keys).toEqual(folders);
+      }
     }
     for (const [at, scan] of scans)
       for (const part of [all, { name: "etcd/b", end: "etcd0" }, { name: "etcd/b" }]) {
@@ -96,6 +152,8 @@ test("pages and counts equal a full scan at every revision, also after a restart
         const found = harness.registry.keys(part, { at, limit: 2 })!;
         const facts = ({ name, modRevision }: Key) => [name, modRevision];
         expect([found.count, found.keys.map(facts)]).toEqual([wanted.length, wanted.slice(0, 2).map(facts)]);
+        const last = harness.registry.keys(part, { at, limit: 2, fromEnd: true })!;
+        expect(last.keys.map(facts)).toEqual(wanted.slice(-2).map(facts));
       }
   });
 });

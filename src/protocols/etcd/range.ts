@@ -2,7 +2,7 @@
 
 import { ReadBudget, readLimits } from "../common/read-budget.ts";
 import type { Key } from "../../state/keyspace/model.ts";
-import type { KeysFound } from "../../state/keyspace/view.ts";
+import type { KeyQuery, KeysFound } from "../../state/keyspace/view.ts";
 import { etcdError } from "./errors.ts";
 import { sortOrders, sortTargets, type KeyValue, type RangeRequest, type RangeResponse } from "./messages.ts";
 import { keyValueOf } from "./names.ts";
@@ -19,8 +19,8 @@ export function rangeBudget(): ReadBudget {
 
 type Compare = (a: Key, b: Key) => number;
 
+/** For all targets but the name. */
 const comparisons = new Map<number, Compare>([
-  [sortTargets.key, (a, b) => (a.name < b.name ? -1 : Number(a.name > b.name))],
   [sortTargets.version, (a, b) => a.version - b.version],
   [sortTargets.create, (a, b) => a.createRevision - b.createRevision],
   [sortTargets.mod, (a, b) => a.modRevision - b.modRevision],
@@ -29,23 +29,31 @@ const comparisons = new Map<number, Compare>([
 
 export function checkRange({ key, sortOrder, sortTarget }: RangeRequest): void {
   if (key.length === 0) throw etcdError("emptyKey");
-  if (sortOrder < 0 || sortOrder > sortOrders.descending || !comparisons.has(sortTarget))
-    throw etcdError("invalidSort");
+  const isTarget = sortTarget === sortTargets.key || comparisons.has(sortTarget);
+  if (sortOrder < 0 || sortOrder > sortOrders.descending || !isTarget) throw etcdError("invalidSort");
 }
 
-/** How many keys to read; undefined for all, which sorting and filtering need. */
+/** How many keys to read from the beginning of the range; undefined for all, which sorting and filtering need. */
 export function readLimitOf(request: RangeRequest): number | undefined {
   const { limit, sortOrder, sortTarget, countOnly } = request;
   if (countOnly) return 0;
   const needsAll =
     sortOrder === sortOrders.descending ||
     (sortOrder !== sortOrders.none && sortTarget !== sortTargets.key) ||
-    request.minModRevision !== 0 ||
-    request.maxModRevision !== 0 ||
-    request.minCreateRevision !== 0 ||
-    request.maxCreateRevision !== 0;
+    hasFilter(request);
   // One extra key shows whether there are more.
   return limit > 0 && !needsAll ? limit + 1 : undefined;
+}
+
+/** `readLimitOf` for a read that can also begin at the end of the range. A read in the log cannot. */
+export function partToRead(request: RangeRequest): Pick<KeyQuery, "limit" | "fromEnd"> {
+  const fromEnd = request.sortOrder === sortOrders.descending && request.sortTarget === sortTargets.key;
+  return { limit: readLimitOf(fromEnd ? { ...request, sortOrder: sortOrders.ascending } : request), fromEnd };
+}
+
+function hasFilter(request: RangeRequest): boolean {
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  return minModRevision !== 0 || maxModRevision !== 0 || minCreateRevision !== 0 || maxCreateRevision !== 0;
 }
 
 /** `count`: the number of keys in the range, including those that were not read. */
@@ -68,9 +76,9 @@ function* resultInSteps(
 ): Steps<RangeResult> {
   const { limit, keysOnly, countOnly } = request;
   if (countOnly) return { count };
-  const found = yield* sorted(request, yield* filterInSteps(keys, isWithin(request)));
+  const found = hasFilter(request) ? yield* filterInSteps(keys, isWithin(request)) : keys;
   const more = limit > 0 && found.length > limit;
-  const shown = more ? found.slice(0, limit) : found;
+  const shown = yield* firstInOrder(request, found, more ? limit : found.length);
   let [nameBytes, valueBytes] = [0, 0];
   yield* forEachInSteps(shown, ({ name, value }) => {
     nameBytes += name.length;
@@ -100,9 +108,27 @@ function isWithin(request: RangeRequest): (key: Key) => boolean {
 }
 
 /** Keys come in the order of their names. */
-function* sorted({ sortOrder, sortTarget }: RangeRequest, keys: readonly Key[]): Steps<readonly Key[]> {
-  const compare = comparisons.get(sortTarget);
-  if (compare === undefined || (sortOrder !== sortOrders.descending && sortTarget === sortTargets.key))
-    return keys;
-  return yield* sortInSteps(keys, sortOrder === sortOrders.descending ? (a, b) => compare(b, a) : compare);
+function* firstInOrder(
+  { sortOrder, sortTarget }: RangeRequest,
+  keys: readonly Key[],
+  count: number,
+): Steps<readonly Key[]> {
+  const isDescending = sortOrder === sortOrders.descending;
+  if (sortTarget === sortTargets.key)
+    return isDescending ? keys.slice(keys.length - count).reverse() : keys.slice(0, count);
+  const compare = comparisons.get(sortTarget)!;
+  return yield* smallest(keys, count, isDescending ? (a, b) => compare(b, a) : compare);
+}
+
+/** The first `count` keys of a stable sort. Most of the others are compared only once. */
+function* smallest(keys: readonly Key[], count: number, compare: Compare): Steps<readonly Key[]> {
+  const partLength = Math.max(count, keysPerTurn);
+  let best: readonly Key[] = [];
+  for (let from = 0; from < keys.length; from += partLength) {
+    const last = best[count - 1];
+    const part = keys.slice(from, from + partLength);
+    const better = yield* filterInSteps(part, (key) => last === undefined || compare(key, last) < 0);
+    best = (yield* sortInSteps(best.concat(better), compare)).slice(0, count);
+  }
+  return best;
 }

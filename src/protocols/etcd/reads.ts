@@ -20,7 +20,7 @@ import {
   type TxnResponse,
 } from "./messages.ts";
 import { latin1, rangeOf } from "./names.ts";
-import { checkRange, rangeBudget, rangeResult, readLimitOf, type RangeResult } from "./range.ts";
+import { checkRange, partToRead, rangeBudget, rangeResult, type RangeResult } from "./range.ts";
 import { mustSeeRange } from "./rights.ts";
 import { comparisonOf } from "./transaction.ts";
 
@@ -61,7 +61,7 @@ export function readRange(caller: Caller, request: RangeRequest, budget: ReadBud
   if (revision > 0 && revision < firstReadable(caller)) throw etcdError("compacted");
   const requested = rangeOf(request);
   const at = revision > 0 ? revision : undefined;
-  const found = readKeys(view, requested, { limit: readLimitOf(request), at });
+  const found = readKeys(view, requested, { ...partToRead(request), at });
   if (found === null) throw etcdError("compacted");
   // A range is filtered, but "no such key" would be wrong.
   if (found.count === 0 && requested.end === undefined) mustSeeRange(caller, requested);
