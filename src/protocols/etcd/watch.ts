@@ -12,6 +12,7 @@ import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
 import { whenThereIsRoom } from "../../serving/overload/waiting.ts";
 import { WatchedNames } from "../../serving/follow/watched-names.ts";
+import { ChangedNames } from "./changed-names.ts";
 import { firstWatchable, revisionToResume } from "./compaction.ts";
 import { headerOf } from "./header.ts";
 import {
@@ -46,6 +47,7 @@ export async function watch(call: GrpcCall, stream: WatchStream): Promise<void> 
       await caller.nextTurn();
       // The client may come from a member that is further than this one.
       await caller.read({ consistency: isFarAhead(caller, create) ? "linearizable" : "local" });
+      await caller.core.shared(ChangedNames).catchUp(create.startRevision);
     }
     if (subscription.isOver) return;
     if (create !== null) await whenThereIsRoom(caller, () => subscription.isOver || watches.create(create));
@@ -216,7 +218,8 @@ class Watches implements TrackedStream {
       },
       lost: (first) => this.#lose(watch, first),
     };
-    watch.source = this.#caller.follow(selectKeys(watch.range), sink, watch.next);
+    const from = this.#caller.core.shared(ChangedNames).firstToRead(watch.range, watch.next);
+    watch.source = this.#caller.follow(selectKeys(watch.range), sink, from);
   }
 
   /** Some clients resume at `compact_revision` without reading their keys again, so it must skip no kept change. */
