@@ -110,16 +110,21 @@ export function nameText(name: string): string {
   return fromByteString(name);
 }
 
-/** As JSON. The flags can have more digits than a number holds. But raw JSON makes `JSON.stringify` several times slower. */
-export function entryJson(entry: Entry) {
+/**
+ * The flags can have more digits than a number holds. Raw JSON and an undefined `Session` stay out of ordinary entries,
+ * because they take `JSON.stringify` off its fast path: 50 ms for 100,000 keys.
+ */
+export function entryJson(entry: Entry): object {
   const flags = Number(entry.flags);
-  return {
+  const json = {
     LockIndex: entry.lockIndex,
     Key: nameText(entry.name),
     Flags: Number.isSafeInteger(flags) ? flags : JSON.rawJSON(String(entry.flags)),
     Value: entry.value.length === 0 ? null : entry.value.toBase64(),
-    Session: entry.session === "" ? undefined : entry.session,
     CreateIndex: toIndex(entry.createRevision),
     ModifyIndex: toIndex(entry.modRevision),
   };
+  if (entry.session === "") return json;
+  const { CreateIndex, ModifyIndex, ...head } = json;
+  return { ...head, Session: entry.session, CreateIndex, ModifyIndex };
 }
