@@ -116,6 +116,15 @@ export class JuteWriter {
     return this;
   }
 
+  /** The end of a text that has one character for each of its bytes. For short names, a loop is faster than `write`. */
+  byteString(value: string, from = 0): this {
+    const length = value.length - from;
+    const start = this.int(length).#grow(length);
+    const bytes = this.#bytes;
+    for (let i = 0; i < length; i += 1) bytes[start + i] = value.charCodeAt(from + i);
+    return this;
+  }
+
   list<Value>(values: readonly Value[], write: (value: Value) => void): this {
     this.int(values.length);
     for (const value of values) write(value);

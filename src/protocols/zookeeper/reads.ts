@@ -12,13 +12,13 @@ import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
 import { mustReadData, mustSee, seesNode } from "./node-rights.ts";
 import { operations } from "./operations.ts";
 import {
-  childNames,
   childrenOf,
   dataOf,
   descendantCount,
   ephemeralsOf,
   nodeAt,
   rpcxRange,
+  writeChildren,
   writeStat,
 } from "./tree.ts";
 import { watchEvents } from "./node-events.ts";
@@ -123,13 +123,8 @@ function encodeChildren(
   path: string,
 ): Uint8Array {
   const writer = new JuteWriter();
-  let visits = 0;
-  const names = childNames(registry, path, (child) => {
-    visits += 1;
-    return seesNode(caller, child);
-  });
-  budget.visited(visits);
-  writer.list(names, (name) => writer.text(name));
+  const isVisible = caller.rights.isLimited ? (child: Key): boolean => seesNode(caller, child) : null;
+  budget.visited(writeChildren(writer, registry, path, isVisible));
   if (operation === operations.getChildren2) writeStat(writer, registry, node, node.value.length);
   // A copy, or the cache would keep the larger buffer that Node has taken these bytes from.
   return new Uint8Array(writer.bytes());

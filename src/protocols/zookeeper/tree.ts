@@ -6,7 +6,6 @@ import { keyRoots, type Key, type KeyFacts, type KeyRange } from "../../state/ke
 import {
   accessListName,
   createdName,
-  fromByteString,
   nodeName,
   nullName,
   pathOf,
@@ -94,17 +93,32 @@ export function dataOf(registry: MachineView, { name, value, modRevision }: Key)
   return isNull ? null : value;
 }
 
-/** The names of the visible children, without their paths. Drained providers are left out. */
-export function childNames(
+/**
+ * Writes the names of the children, without their paths. Drained providers are left out. `isVisible` is null if all
+ * are. Returns the number of children that it had to read.
+ */
+export function writeChildren(
+  writer: JuteWriter,
   registry: MachineView,
   path: string,
-  isVisible: (node: Key) => boolean,
-): readonly string[] {
-  const namesOf = (nodes: readonly Key[]): string[] =>
-    nodes.filter(isVisible).map(({ name }) => fromByteString(name.slice(name.lastIndexOf("/") + 1)));
-  const stored = namesOf(readKeys(registry, childrenOf(path))?.keys ?? []);
-  const others = [...namesOf(rpcxChildren(registry, path)), ...(ownChildren.get(path) ?? [])];
-  return others.length === 0 ? stored : [...new Set([...stored, ...others])];
+  isVisible: ((node: Key) => boolean) | null,
+): number {
+  const range = childrenOf(path);
+  const start = range.name.length;
+  const [stored, made] = [readKeys(registry, range)?.keys ?? [], rpcxChildren(registry, path)];
+  const visible = (nodes: readonly Key[]): readonly Key[] =>
+    isVisible === null ? nodes : nodes.filter(isVisible);
+  const others = [
+    ...visible(made).map(({ name }) => name.slice(name.lastIndexOf("/") + 1)),
+    ...(ownChildren.get(path) ?? []),
+  ];
+  // Straight from the keys: a list of their names would double the time for 50,000 children.
+  if (others.length === 0) writer.list(visible(stored), ({ name }) => writer.byteString(name, start));
+  else {
+    const names = new Set([...visible(stored).map(({ name }) => name.slice(start)), ...others]);
+    writer.list([...names], (name) => writer.byteString(name));
+  }
+  return stored.length + made.length;
 }
 
 /** The number of all nodes below this one. */
