@@ -181,7 +181,7 @@ function deletedKeys(keyspace: KeyspaceView, namespace: string): readonly Key[] 
   return keyspace.keys(nacosKeysBelow(deletedFolder, namespace))?.keys ?? [];
 }
 
-function listed(namespace: string, key: Key): Listed {
+export function listed(namespace: string, key: Key): Listed {
   const [group = "", dataId = ""] = namesInKey(key.name).slice(-2);
   return { namespace, group, dataId, key };
 }

@@ -253,6 +253,18 @@ test("our API creates a configuration only if it is absent, when asked to", asyn
   expect([await create(), await create()]).toEqual([200, 412]);
 });
 
+test("a search by content finds text that JSON escapes, and ignores earlier versions", async () => {
+  const { ask, publish } = await serveConfigurations();
+  await publish("former", { dataId: "a" });
+  await publish('name: "Zoë"\n\tpath: C:\\temp', { dataId: "a" });
+  await publish("name: other", { dataId: "b" });
+  const count = async (pattern: string) =>
+    (await ask("GET", `cs/configs?search=blur&config_detail=${encodeURIComponent(pattern)}`)).json
+      .totalCount as number;
+  const patterns = ['*"Zoë"\n\t*', "*C:\\temp", '*"*', "name: *", "*former*"];
+  expect(await Promise.all(patterns.map(count))).toEqual([1, 1, 1, 2, 0]);
+});
+
 test("searches find configurations by name, pattern, application, tag, type and content", async () => {
   const { ask, publish } = await serveConfigurations();
   await publish("limit: 1", { dataId: "orders.yml", type: "yaml", appName: "shop", config_tags: "a,b" });
