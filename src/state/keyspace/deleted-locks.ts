@@ -4,6 +4,7 @@
  */
 
 import { AgedMap } from "../../base/lib/aged-map.ts";
+import { assert } from "../../base/lib/assert.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { uint32At } from "../../base/lib/uint32-at.ts";
 import { numberKey, Recorded, type ChangedRecords } from "../common/records.ts";
@@ -94,6 +95,8 @@ export class DeletedLocks {
     this.#byName.delete(lock.name);
     this.#bytes -= lock.bytes;
     this.#changed.remove(lock);
-    if (this.#byName.size === 0) this.#sequence = 0;
+    if (this.#byName.size > 0) return;
+    assert(this.#bytes === 0, "lock delays that are gone take no bytes");
+    this.#sequence = 0;
   }
 }

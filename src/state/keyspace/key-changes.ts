@@ -5,6 +5,7 @@
  * All changes together raise the revision by one and make one event. Only deletions that do not fit make further ones.
  */
 
+import { assert } from "../../base/lib/assert.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { announce, followRemainingKeys, instanceOf, renewKeyLease } from "./described-instance.ts";
 import { bytesOf, bytesOfChange, holderOf, type Keyspace, type KeyspaceContext } from "./keyspace.ts";
@@ -96,8 +97,9 @@ export class KeyChanges {
     if (first === undefined || last === undefined) return;
     if (this.#touched.length === 0) this.#touched = keys.map((before) => ({ before, after: null }));
     else for (const key of keys) this.#remember(key.name, key, null);
-    if (first === last) this.#keyspace.keys.delete(first.name);
-    else this.#keyspace.keys.deleteRange(first.name, `${last.name}\0`);
+    if (first === last) return this.#keyspace.keys.delete(first.name);
+    const count = this.#keyspace.keys.deleteRange(first.name, `${last.name}\0`);
+    assert(count === keys.length, "every deleted key is among the changes");
   }
 
   /** For entries from before version 4 of the commands. */

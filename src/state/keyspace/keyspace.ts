@@ -1,5 +1,6 @@
 /** All keys, and the leases that they end with. */
 
+import { assert } from "../../base/lib/assert.ts";
 import type { ChangedRecords } from "../common/records.ts";
 import type { Holder, Usage } from "../common/usage.ts";
 import type { Context } from "../registry/apply/change.ts";
@@ -72,7 +73,7 @@ export class Keyspace {
   }
 
   removeLease(lease: KeyLease): void {
-    this.#leases.delete(lease.lease.id);
+    assert(this.#leases.delete(lease.lease.id), "a lease of keys ends once");
     this.#leasesByRoot.get(rootOf(lease))?.delete(lease);
     this.#usage.addToPool("leases", lease.owner, -1, -bytesOfLease(lease.lease));
     this.#changed.remove(lease);
@@ -174,8 +175,10 @@ export class Keyspace {
   #unindex(key: StoredKey): void {
     const lease = this.#leaseOf(key);
     this.#count(key, lease, -1);
+    assert(this.heapBytes >= 0 && this.bytes >= this.heapBytes, "a key that leaves was counted");
     lease?.keys.delete(key.name);
     if (key.incarnation === 0) return;
+    assert(this.#announcingKeys.get(key.name) === key, "a key that announces an instance is in their index");
     lease?.describing.delete(key.name);
     this.announcing.delete(key);
     this.#announcingKeys.delete(key.name);

@@ -50,9 +50,10 @@ export class SortedKeys {
     if (chunk.length === 0) this.#chunks.splice(number, 1);
   }
 
-  /** Deletes the keys in `range(name, end)`. It visits only their chunks. */
-  deleteRange(name: string, end: string): void {
-    if (this.count(name, end) === 0) return;
+  /** Deletes the keys in `range(name, end)`. It visits only their chunks. Returns their number. */
+  deleteRange(name: string, end: string): number {
+    const count = this.count(name, end);
+    if (count === 0) return 0;
     const [first, last] = [this.#placeOf(name), this.#placeOf(end)];
     this.#found = null;
     const before = this.#chunks[first.number]!.slice(0, first.position);
@@ -60,6 +61,7 @@ export class SortedKeys {
     const kept = before.length + after.length <= chunkLength ? [before.concat(after)] : [before, after];
     const filled = kept.filter((chunk) => chunk.length > 0);
     this.#chunks.splice(first.number, last.number - first.number + 1, ...filled);
+    return count;
   }
 
   /**
