@@ -8,10 +8,10 @@ import { prefixRange, type KeyRange } from "../../../src/state/keyspace/model.ts
 import type { MachineView } from "../../../src/state/machine/view.ts";
 import { bytes, put, transaction } from "../../state/keyspace/keys.ts";
 import { Harness } from "../../state/machine/harness.ts";
-import { aDeclaration, aKey } from "../../support/values/commands.ts";
+import { aDeclaration, aKey, register } from "../../support/values/commands.ts";
 
 function namesOf(view: MachineView): ChangedNames {
-  return new ChangedNames({ own: { view } as Caller, onStop: (stop) => void onTestFinished(stop) });
+  return new ChangedNames({ own: { view } as Caller, onStop: (stop) => onTestFinished(stop) });
 }
 
 function writeOthers(harness: Harness, count: number): void {
@@ -38,7 +38,14 @@ test("no change that a watch sees is skipped, whether of a key, of a drain or of
     transaction([
       put(announcing, "", { lease: "etcd/1", instance: { ...provider, declared: aDeclaration() } }),
     ]),
-    { kind: "patch", ...provider, changes: { status: "draining" }, ifRevision: null } as const,
+    {
+      kind: "patch",
+      ...provider,
+      changes: { status: "draining" },
+      ifRevision: null,
+      incarnation: null,
+    } as const,
+    register("native", {}, "Arith"),
     transaction([{ kind: "delete", ...prefixRange("etcd/a/") }]),
   ];
   for (const change of changes) {
