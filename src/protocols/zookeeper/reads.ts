@@ -126,8 +126,7 @@ function encodeChildren(
   const isVisible = caller.rights.isLimited ? (child: Key): boolean => seesNode(caller, child) : null;
   budget.visited(writeChildren(writer, registry, path, isVisible));
   if (operation === operations.getChildren2) writeStat(writer, registry, node, node.value.length);
-  // A copy, or the cache would keep the larger buffer that Node has taken these bytes from.
-  return new Uint8Array(writer.bytes());
+  return writer.bytes();
 }
 
 /** The reads that can set a watch, and on what. */

@@ -112,7 +112,7 @@ export function writeChildren(
     ...visible(made).map(({ name }) => name.slice(name.lastIndexOf("/") + 1)),
     ...(ownChildren.get(path) ?? []),
   ];
-  // Straight from the keys: a list of their names would double the time for 50,000 children.
+  // Straight from the keys: a list of their names first takes a third longer for 50,000 children.
   if (others.length === 0) writer.list(visible(stored), ({ name }) => writer.byteString(name, start));
   else {
     const names = new Set([...visible(stored).map(({ name }) => name.slice(start)), ...others]);
