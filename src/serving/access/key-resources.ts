@@ -1,6 +1,7 @@
 /** Which resource a stored key belongs to. Each protocol has its own root and layout in the keyspace. */
 
 import { keyRoots, type KeyRange } from "../../state/keyspace/model.ts";
+import { fromByteString } from "../../state/keyspace/node-names.ts";
 import { splitNames } from "../../base/lib/names.ts";
 import { clusterResource, withoutFirstSlash, type Resource } from "./rights.ts";
 
@@ -9,7 +10,7 @@ export const allKeysResource: Resource = keys("");
 /** `name` may also be the beginning of several names. Null for a key that needs no right. */
 export function keyResource(name: string): Resource | null {
   const root = name.slice(0, name.indexOf("/") + 1);
-  const rest = Buffer.from(name.slice(root.length), "latin1").toString();
+  const rest = fromByteString(name.slice(root.length));
   switch (root) {
     case keyRoots.etcd:
     case keyRoots.consul:

@@ -144,6 +144,7 @@ function shownPath(name: string): string {
 }
 
 function sharedStart(left: string, right: string): string {
+  if (right.startsWith(left)) return left;
   let length = 0;
   while (length < left.length && left[length] === right[length]) length += 1;
   return left.slice(0, length);

@@ -4,6 +4,7 @@
  */
 
 import { keyRoots } from "./model.ts";
+import { fromByteString } from "./node-names.ts";
 
 /** ZooKeeper's nodes begin with their depth. Nacos' configurations begin with their namespace, and never with a dot. */
 const userKey = new RegExp(
@@ -41,5 +42,5 @@ export interface ShownKey {
 export function shownKey(name: string): ShownKey {
   const slash = name.indexOf("/");
   const start = name.startsWith(keyRoots.zookeeper) ? name.indexOf("/", slash + 1) : slash + 1;
-  return { store: name.slice(0, slash), path: Buffer.from(name.slice(start), "latin1").toString() };
+  return { store: name.slice(0, slash), path: fromByteString(name.slice(start)) };
 }
