@@ -1,8 +1,9 @@
 /** The maintenance calls of etcd. Where Rollcall has a command of its own, the refusal names it. */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { rollcall } from "../../base/lib/own-command.ts";
+import { forEachInSteps } from "../../base/lib/steps.ts";
+import { inTurns } from "../../serving/overload/long-work.ts";
 import { timeouts } from "../../serving/limits.ts";
 import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import type { GrpcCall } from "../../serving/listeners/grpc/method.ts";
@@ -52,9 +53,6 @@ export async function moveLeader(
   return { header: headerOf(caller) };
 }
 
-/** How many keys are hashed without a pause. */
-const keysPerTurn = 1_000;
-
 /** The same on every member for the same revision. */
 export async function hashKv(call: GrpcCall, { revision }: HashKvRequest): Promise<Sendable<HashKvResponse>> {
   mustSeeRange(call.caller, allKeys);
@@ -66,10 +64,10 @@ export async function hashKv(call: GrpcCall, { revision }: HashKvRequest): Promi
   const found = at < compactRevision ? null : view.keys(allKeys, { at });
   if (found === null) throw etcdError("compacted");
   let hash = 0;
-  for (const [i, { name, createRevision, modRevision, version, value }] of found.keys.entries()) {
+  const hashing = forEachInSteps(found.keys, ({ name, createRevision, modRevision, version, value }) => {
     hash = crc32(value, crc32(`${name}\0${createRevision} ${modRevision} ${version}\0`, hash));
-    if (i % keysPerTurn === keysPerTurn - 1) await nextTurn();
-  }
+  });
+  await inTurns(hashing, call.caller);
   return { header: headerOf(call.caller), hash, compactRevision, hashRevision: at };
 }
 

@@ -5,6 +5,8 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { mapInSteps } from "../../base/lib/steps.ts";
+import { ownWorkInTurns } from "../../serving/overload/long-work.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { Feed, Feeds, FeedSubscriber } from "../../serving/follow/feeds.ts";
@@ -252,11 +254,11 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
   async #sendAllClusters(): Promise<void> {
     const { names } = this.#asked.get("cluster")!;
     if (!names.has(wildcard)) return;
-    const clusters: Uint8Array[] = [];
-    for (const name of this.#services!.value.union(names)) {
-      if (name !== wildcard) clusters.push(any.encode(envoyCluster(name)));
-      if (clusters.length % servicesPerTurn === servicesPerTurn - 1) await nextTurn();
-    }
+    const clusters = await ownWorkInTurns(
+      mapInSteps(this.#services!.value.union(names), (name) =>
+        name === wildcard ? undefined : any.encode(envoyCluster(name)),
+      ),
+    );
     this.#send("cluster", clusters);
   }
 

@@ -3,6 +3,7 @@
 import { renderServices } from "../../../serving/metrics/service-metrics.ts";
 import { text } from "../../../serving/listeners/http/response.ts";
 import { server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { ownWorkInTurns } from "../../../serving/overload/long-work.ts";
 import { policies } from "../../../serving/policy.ts";
 import { allServices, clusterResource } from "../../../serving/access/rights.ts";
 import { survey } from "../survey.ts";
@@ -25,8 +26,8 @@ export const metrics: Endpoint = server({
     if (caller.rights.sees(allServices)) parts.push(await renderServices(memberId, services, holds));
     if (member !== null && caller.rights.sees(clusterResource)) {
       const { view } = caller;
-      const namespace = await largest(view.usage.accounts("namespace"));
-      const token = await largest(view.usage.accounts("token"));
+      const namespace = await ownWorkInTurns(largest(view.usage.accounts("namespace")));
+      const token = await ownWorkInTurns(largest(view.usage.accounts("token")));
       parts.push(await renderUsage(memberId, { namespace, token }, view.quotas(), ending));
     }
     return text(200, parts.join("\n"), ofMember.contentType);
