@@ -123,6 +123,16 @@ test("a token that covers only a part of a range counts only that part", () => {
   expect([found?.count, found?.keys.map(({ name }) => name)]).toEqual([11, ["etcd//app/1", "etcd//app/10"]]);
 });
 
+test("a page for a limited token ends at its limit, if the reader needs no count", () => {
+  const visits = countVisits();
+  const [few, many] = [100, 5_000].map((count) => {
+    const view = withToken(filled(count).registry, "app/");
+    const read = () => view.keys({ name: "etcd/", end: "etcd0" }, { limit: 2, stopsAtLimit: true });
+    return visits(() => expect(read()?.keys).toHaveLength(2));
+  });
+  expect(many).toBe(few);
+});
+
 test("pages and counts equal a full scan at every revision, also after a restart", async () => {
   const command = fc.oneof(random.transaction, random.transaction, random.grantLease, random.revokeLease);
   const steps = fc.array(fc.tuple(command, fc.boolean()), { minLength: 10, maxLength: 30 });

@@ -44,8 +44,8 @@ export const propertyBugs: readonly (Mutant & Required<Pick<Mutant, "unitTest">>
   {
     name: "a rare exception turns off the fast count of keys",
     file: "state/keyspace/keyspace.ts",
-    find: `else if (except === undefined && range.end`,
-    replace: `else if (except === undefined && exceptAnnouncing === undefined && range.end`,
+    find: `if (end === undefined || except !== undefined ||`,
+    replace: `if (end === undefined || except !== undefined || exceptAnnouncing !== undefined ||`,
     unitTest: { file: "guarantees/cost-of-keys", error: /it visits more keys in a larger range/ },
   },
   {

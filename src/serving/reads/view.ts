@@ -101,7 +101,10 @@ export class View implements MachineView {
   #seesAllIn(range: KeyRange): boolean {
     if (!this.#isLimited) return true;
     const resource = range.end === undefined ? null : rangeResource(range);
-    return resource?.kind === "keys" && this.#caller.rights.sees(resource);
+    // Without a namespace, a range of Nacos' keys has records of other kinds too.
+    const isOneKind =
+      resource?.kind === "keys" || (resource?.kind === "configurations" && resource.namespace !== null);
+    return isOneKind && this.#caller.rights.sees(resource);
   }
 
   /** Consumers of frameworks discover a service by reading the keys that announce its instances. */

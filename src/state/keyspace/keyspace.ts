@@ -112,8 +112,9 @@ export class Keyspace {
     return { keys: withinLimit(shown, query), count: this.keys.count(name, end) - hidden.size };
   }
 
-  /** The keys that the query asks for, without its limit. */
-  #visit(range: KeyRange, { separator = "", except, exceptAnnouncing }: KeyQuery): Key[] {
+  /** The keys that the query asks for, also beyond its limit. */
+  #visit(range: KeyRange, query: KeyQuery): Key[] {
+    const { limit = Infinity, stopsAtLimit, separator = "", except, exceptAnnouncing } = query;
     const found: Key[] = [];
     for (let rest: KeyRange | null = range; rest !== null;) {
       const keys = this.range(rest);
@@ -121,6 +122,7 @@ export class Keyspace {
       for (const key of keys) {
         if (except?.(key) === true || (key.incarnation !== 0 && exceptAnnouncing?.(key) === true)) continue;
         found.push(key);
+        if (stopsAtLimit === true && found.length > limit) return found;
         const at = separator === "" ? -1 : key.name.indexOf(separator, range.name.length);
         if (at < 0) continue;
         rest = { name: prefixRange(key.name.slice(0, at + separator.length)).end, end: range.end };

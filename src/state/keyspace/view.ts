@@ -13,6 +13,8 @@ export interface KeyQuery {
    * found, and counts. Not together with `at`.
    */
   readonly separator?: string | undefined;
+  /** The count may end at one more than the limit. With `except`, a whole count visits every key. Not with `fromEnd` or `at`. */
+  readonly stopsAtLimit?: boolean | undefined;
   /** The state at this revision instead of the present one. It must not be a later one. */
   readonly at?: number | undefined;
   /** Leaves out the keys for which it returns true. They do not count either. */

@@ -21,7 +21,7 @@ export function selectKeys(range: KeyRange): Selection<ListChange> {
     servicePrefixes: prefix === null ? [] : [servicePath({ namespace: "default", prefix })],
     consumed: [],
     isBatched: false,
-    changesIn: (event, view, round) => changesWithin(range, event, view, round),
+    changesIn: (event, view, pass) => changesWithin(range, event, view, pass),
     visibleTo: visibleChanges,
   };
 }
@@ -32,20 +32,20 @@ function commonPrefix({ name, end = name }: KeyRange): string {
   return name.slice(0, length);
 }
 
-const deletedByRound = new WeakMap<readonly RegistryEvent[], DeletedKeys>();
+const deletedByPass = new WeakMap<readonly RegistryEvent[], DeletedKeys>();
 
 function changesWithin(
   range: KeyRange,
   event: RegistryEvent,
   registry: MachineView,
-  round: readonly RegistryEvent[],
+  pass: readonly RegistryEvent[],
 ): readonly ListChange[] {
   if (event.type === "keys") {
     const changes = event.changes.filter((change) => isWithin(range, nameOf(change)));
     if (range.end === undefined) return changes;
     return changes.filter(({ after }) => after === null || !isDrained(registry, after));
   }
-  const deleted = deletedByRound.getOrInsertComputed(round, () => new DeletedKeys(round));
+  const deleted = deletedByPass.getOrInsertComputed(pass, () => new DeletedKeys(pass));
   // A real key that was deleted has an event of its own.
   const changes = changesForConsumers(registry, range, event, deleted.environmentOf);
   return changes.filter((change) => !deleted.has(nameOf(change)));

@@ -3,7 +3,6 @@
  * other protocols. A deleted configuration moves to another key, with its history.
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Caller } from "../../../serving/contract.ts";
 import {
   configurationKeyName,
@@ -22,7 +21,7 @@ import type { KeyspaceView } from "../../../state/keyspace/view.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { authorInWords } from "../../../base/lib/person.ts";
 import type { Resource } from "../../../serving/access/rights.ts";
-import { filterInSteps } from "../../../base/lib/steps.ts";
+import { itemsPerStep, type Steps } from "../../../base/lib/steps.ts";
 import { inTurns } from "../../../serving/overload/long-work.ts";
 import { changeKeys, type Decision, type Writer } from "../change-keys.ts";
 import { allRecords, recordWriter } from "../records.ts";
@@ -77,8 +76,15 @@ export function listConfigurations(
   caller: Caller,
   namespace: string,
   isWanted: (one: Listed) => boolean,
+  limit?: number,
 ): Promise<readonly Listed[]> {
-  return wantedOf(caller, caller.view.keys(nacosKeysBelow(namespace))?.keys ?? [], namespace, isWanted);
+  return wantedOf(
+    caller,
+    caller.view.keys(nacosKeysBelow(namespace))?.keys ?? [],
+    namespace,
+    isWanted,
+    limit,
+  );
 }
 
 /**
@@ -130,6 +136,7 @@ export function listDeleted(
   caller: Caller,
   namespace: string,
   isWanted: (one: Listed) => boolean,
+  limit?: number,
 ): Promise<readonly Listed[]> {
   const isGone = (one: Listed): boolean => caller.view.key(configurationKeyName(one)) === null;
   return wantedOf(
@@ -137,6 +144,7 @@ export function listDeleted(
     deletedKeys(caller.view, namespace),
     namespace,
     (one) => isGone(one) && isWanted(one),
+    limit,
   );
 }
 
@@ -145,27 +153,34 @@ function wantedOf(
   keys: readonly Key[],
   namespace: string,
   isWanted: (one: Listed) => boolean,
+  limit = Infinity,
 ): Promise<Listed[]> {
-  return inTurns(
-    filterInSteps(
-      keys.values().map((key) => listed(namespace, key)),
-      isWanted,
-    ),
-    caller,
-  );
+  function* first(): Steps<Listed[]> {
+    const wanted: Listed[] = [];
+    for (const [i, key] of keys.entries()) {
+      const one = listed(namespace, key);
+      if (isWanted(one) && wanted.push(one) === limit) break;
+      if (i % itemsPerStep === 0) yield;
+    }
+    return wanted;
+  }
+  return inTurns(first(), caller);
 }
 
 export function countConfigurations(keyspace: KeyspaceView, namespace: string): number {
   return keyspace.keys(nacosKeysBelow(namespace), { limit: 0 })?.count ?? 0;
 }
 
-/** Other work gets its turn after this many bytes. */
+/** Other work may get its turn after this many bytes. */
 const bytesPerTurn = 256 * 1024;
 /** What a configuration costs whatever its size, in bytes that take as long. */
 const overheadBytes = 2_048;
 
 /** Leaves out keys whose values are not configurations. */
-export async function* decoded(listed: readonly Listed[]): AsyncGenerator<Listed & Configuration> {
+export async function* decoded(
+  caller: Caller,
+  listed: readonly Listed[],
+): AsyncGenerator<Listed & Configuration> {
   let bytes = 0;
   for (const one of listed) {
     const configuration = decodeConfiguration(one.key);
@@ -173,7 +188,7 @@ export async function* decoded(listed: readonly Listed[]): AsyncGenerator<Listed
     bytes += overheadBytes + one.key.value.length;
     if (bytes < bytesPerTurn) continue;
     bytes = 0;
-    await nextTurn();
+    await caller.resume();
   }
 }
 

@@ -87,9 +87,12 @@ export const configurationEndpoints: readonly Endpoint[] = [
       query: { namespace = caller.namespace, search, limit, deleted: areDeleted },
     }) => {
       const list = areDeleted ? configurations.listDeleted : configurations.listConfigurations;
-      const listed = (await list(caller, namespace, matching(search))).slice(0, limit);
+      const listed = await list(caller, namespace, matching(search), limit);
       const found = [];
-      for await (const { group, dataId, type, by, modifiedAt, deleted } of configurations.decoded(listed))
+      for await (const { group, dataId, type, by, modifiedAt, deleted } of configurations.decoded(
+        caller,
+        listed,
+      ))
         found.push({ group, dataId, type, by, modifiedAt, deleted });
       return json<ConfigurationList>(200, { configurations: found });
     },

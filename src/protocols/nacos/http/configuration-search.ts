@@ -82,7 +82,7 @@ async function select(call: NacosCall, isBlur: boolean): Promise<readonly Listed
   if (named.length === 0) caller.requireCaughtUp();
   if (appName === "" && content === "" && tags.size === 0 && types.size === 0) return named;
   const selected = new Set<Key>();
-  for await (const found of decoded(await inTurns(mayMatch(content, named), caller)))
+  for await (const found of decoded(caller, await inTurns(mayMatch(content, named), caller)))
     if (
       (appName === "" || appName === found.appName) &&
       (types.size === 0 || types.has(found.type)) &&
@@ -157,7 +157,7 @@ export async function search(call: NacosCall): Promise<HttpResponse> {
       `A page can have ${readLimits.bytes} bytes. Choose a smaller pageSize.`,
     );
   const pageItems = [];
-  for await (const found of decoded(page.pageItems)) pageItems.push(itemOf(call, found));
+  for await (const found of decoded(call.caller, page.pageItems)) pageItems.push(itemOf(call, found));
   const data = { ...page, pageItems: pageItems.values() };
   return isAdmin ? longSuccess(call, data) : longJson(call, 200, data);
 }
@@ -166,7 +166,7 @@ export async function search(call: NacosCall): Promise<HttpResponse> {
 export async function names(call: NacosCall): Promise<HttpResponse> {
   const items = [];
   const leftOut = { content: null, md5: null, encryptedDataKey: null };
-  for await (const found of decoded(await select(call, false)))
+  for await (const found of decoded(call.caller, await select(call, false)))
     items.push({
       ...itemOf(call, found),
       ...(call.api !== "admin" && { ...leftOut, lastModified: found.modifiedAt }),

@@ -28,10 +28,8 @@ function* level(caller: Caller, root: string, prefix: string, after: string | nu
   const following = (key: string): string =>
     folderOf(key) === "" ? `${root}${key}\0` : prefixRange(root + folderOf(key)).end;
   const { name: first, end } = prefixRange(root + prefix);
-  // For a limited token, each query tests all keys of the range. So one query must do.
-  const limit = caller.rights.isLimited ? undefined : 100;
   for (let from = after === null || after < prefix ? first : following(after); from < end;) {
-    const { keys, count } = caller.view.keys({ name: from, end }, { limit })!;
+    const { keys, count } = caller.view.keys({ name: from, end }, { limit: 100, stopsAtLimit: true })!;
     for (const stored of keys) {
       if (stored.name < from) continue;
       const key = stored.name.slice(root.length);

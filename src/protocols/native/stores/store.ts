@@ -61,7 +61,7 @@ export function listKeys(
   const found: Key[] = [];
   for (const whole of store.ranges(caller, prefix, after)) {
     for (let range = whole; found.length < limit;) {
-      const page = caller.view.keys(range, { limit })?.keys ?? [];
+      const page = caller.view.keys(range, { limit, stopsAtLimit: true })?.keys ?? [];
       found.push(...page.filter(({ name }) => store.isListed?.(caller, store.keyOf(name)) ?? true));
       if (page.length < limit) break;
       range = rangeAfter(whole, page.at(-1)!.name);

@@ -82,7 +82,8 @@ function* level(caller: Caller, given: string, after: string | null): Generator<
     !isPermitted(caller, parentOf(pathOf(nodes[0]!.name.slice(start.length))), "read")
   )
     return;
-  const isSeen = (below: KeyRange): boolean => caller.view.keys(below, { limit: 0 })!.count > 0;
+  const isSeen = (below: KeyRange): boolean =>
+    caller.view.keys(below, { limit: 0, stopsAtLimit: true })!.count > 0;
   for (const { name } of nodes) {
     const key = name.slice(start.length);
     const [stored] = caller.view.keys({ name })!.keys;

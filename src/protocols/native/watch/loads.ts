@@ -9,7 +9,7 @@ export type Loads = Readonly<Record<string, Readonly<Record<string, number>>>>;
 /** Every watch gets all its loads with every `sync`, so it gets none of a service that would exceed either number. */
 export const loadsMax = { ofService: 1_000, ofWatch: 10_000 };
 
-/** For one round of syncs. Each service is read once, however many watches name it. */
+/** For one pass of syncs. Each service is read once, however many watches name it. */
 export class LoadReader {
   readonly #registry: RegistryView;
   readonly #known = new Map<string, { readonly byId: Loads[string]; readonly count: number }>();
