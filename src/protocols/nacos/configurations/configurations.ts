@@ -188,7 +188,8 @@ export async function* decoded(
     bytes += overheadBytes + one.key.value.length;
     if (bytes < bytesPerTurn) continue;
     bytes = 0;
-    await caller.resume();
+    // Not `resume`, which goes before new requests: none would begin until the search has ended.
+    await caller.nextTurn();
   }
 }
 

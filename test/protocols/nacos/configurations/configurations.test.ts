@@ -2,14 +2,18 @@
 
 import * as fc from "fast-check";
 import { strFromU8, strToU8, unzipSync, zipSync } from "fflate";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { readMetadata } from "../../../../src/protocols/nacos/configurations/archive-metadata.ts";
 import { exportArchive, readArchive } from "../../../../src/protocols/nacos/configurations/archive.ts";
-import { listConfigurations } from "../../../../src/protocols/nacos/configurations/configurations.ts";
+import {
+  decoded,
+  listConfigurations,
+} from "../../../../src/protocols/nacos/configurations/configurations.ts";
 import { configurationEndpoints } from "../../../../src/protocols/nacos/configurations/endpoints.ts";
 import { filesInZip, unzip, zipTexts } from "../../../../src/protocols/nacos/configurations/zip.ts";
 import { RollcallError } from "../../../../src/base/lib/errors.ts";
 import { finish } from "../../../../src/base/lib/steps.ts";
+import { turnMs } from "../../../../src/serving/overload/turns.ts";
 import { policies } from "../../../../src/serving/policy.ts";
 import { until } from "../../native/harness.ts";
 import type { LocalMember } from "../../../support/clusters/local-member.ts";
@@ -322,6 +326,27 @@ test("an export of more configurations than a ZIP can count is refused", async (
   const [one] = await listConfigurations(core.own, "default", () => true);
   const listed = Array.from({ length: 65_535 }, () => one!);
   await expect(exportArchive(core.own, listed, "current")).rejects.toThrow("can have 65534 configurations");
+});
+
+test("a new request begins while a long search decodes configurations", async () => {
+  const { core, publish } = await serveConfigurations();
+  await publish("1");
+  const [one] = await listConfigurations(core.own, "default", () => true);
+  const listed = Array.from({ length: 2_000 }, () => one!);
+  const newCaller = () =>
+    core.identify(aRequest({ destroyed: false, on: () => {} }), policies.writeConfigurations);
+  let count = 0;
+  const realNow = performance.now.bind(performance);
+  // Each configuration takes a whole turn.
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => realNow() + count * turnMs);
+  onTestFinished(() => clock.mockRestore());
+  let countAtBeginning: Promise<number> | undefined;
+  for await (const _ of decoded(newCaller(), listed))
+    if ((count += 1) === 500)
+      countAtBeginning = newCaller()
+        .nextTurn()
+        .then(() => count);
+  expect(await countAtBeginning).toBeLessThan(1_000);
 });
 
 test("exports and imports stop when their client has gone", async () => {
