@@ -99,7 +99,7 @@ export class ExpiryView {
   }
 
   /** Whether `expire` entries have other work than deadlines. A cluster whose memory is full may have no other entries. */
-  get hasBacklog(): boolean {
+  get hasUnfinishedWork(): boolean {
     const { histories, backlog } = this.#stores.state;
     return histories.isExceeded || !backlog.isEmpty;
   }

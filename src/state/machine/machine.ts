@@ -136,7 +136,7 @@ export class Machine implements MachineView {
   /** The cluster time at which the leader must propose the next `expire`, unless a hold keeps it; null for none. */
   nextDeadline(): number | null {
     const { registry } = this.#state;
-    if (this.expiry.hasBacklog) return registry.now;
+    if (this.expiry.hasUnfinishedWork) return registry.now;
     return firstDue(registry)?.at ?? null;
   }
 

@@ -14,7 +14,7 @@ export function expireAt(registry: Machine, now: number, commandVersion = regist
 }
 
 export function hasEffect({ decisions }: Expire, { expiry }: Machine, now: number): boolean {
-  if (expiry.hasBacklog) return true;
+  if (expiry.hasUnfinishedWork) return true;
   return decisions === undefined
     ? expiry.isAnythingExpiring(now)
     : decisions.ends.length + decisions.marks.length > 0;

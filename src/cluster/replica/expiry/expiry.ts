@@ -114,7 +114,7 @@ export class Expiry {
     }
     const ends = this.#ends.splice(0, registryLimits.expiriesPerEntry);
     const marks = this.#marks.splice(0, registryLimits.expiriesPerEntry - ends.length);
-    const hasWork = ends.length + marks.length > 0 || this.#applier.registry.expiry.hasBacklog;
+    const hasWork = ends.length + marks.length > 0 || this.#applier.registry.expiry.hasUnfinishedWork;
     return hasWork ? { kind: "expire", decisions: { ends, marks } } : null;
   }
 
