@@ -20,6 +20,7 @@ export function sampleOf(replica: Replica, network: HttpPeerNetwork): MemberSamp
     lastIndex: status.lastIndex,
     revision: registry.revision,
     staleMs: replica.staleMs(),
+    condition: replica.condition,
     ...countsOf(registry),
     memory: replica.capacity.own ?? { usedBytes: 0, limitBytes: 0 },
     keyspace: registry.keyspaceUse,

@@ -269,8 +269,8 @@ export class Member {
       probeAgain();
     });
     this.#stopCredentialChecks = every(credentialsCheckMs, () => void this.reloadCredentials());
-    this.#stopLagReports = eventLoop.onLag(0, ({ lagMs, workMs, elapsedMs }) => {
-      cpu.probed({ lagMs, elapsedMs });
+    this.#stopLagReports = eventLoop.onLag(0, ({ lagMs, workMs }) => {
+      cpu.update(this.#core.lag);
       this.#metrics.loopLag.record(lagMs);
       // Operators who read about an election want to know that this process was paused.
       if (lagMs >= reportedLagMs)
@@ -393,6 +393,7 @@ export class Member {
       newcomers: this.#network.bootstrap,
       clock: nodeClock,
       scheduler: nodeScheduler,
+      lag: this.#core.lag,
       random: Math.random,
       volume: new NodeDiskVolume(data, diskReserveBytes),
       memory: new ProcessMemoryGauge(ownMemory()),

@@ -8,7 +8,10 @@ import { anonymousName } from "../base/lib/anonymous.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { ProtocolTraits } from "../base/lib/protocol-traits.ts";
 import type { Logger } from "../base/observability/logger.ts";
+import { LagMeter } from "../cluster/replica/condition/lag.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
+import { eventLoop } from "../cluster/runtime/event-loop.ts";
+import { nodeClock } from "../cluster/runtime/node-runtime.ts";
 import { every } from "../cluster/runtime/wake-ups.ts";
 import { RecentPause } from "../cluster/runtime/recent-pause.ts";
 import { clientGone, noOutput, type IncomingRequest, type ServedRequest } from "./request.ts";
@@ -80,7 +83,8 @@ export class MemberCore implements ServingCore {
   setup: MemberSetup | undefined;
   readonly confirmWeaknesses: () => Promise<readonly Weakness[]>;
   readonly #tokens: Tokens;
-  readonly #pause = new RecentPause();
+  readonly lag = new LagMeter(nodeClock);
+  readonly #pause = new RecentPause(this.lag);
   readonly own: Caller;
   readonly #host: CallerHost;
   readonly #processChecks: () => readonly ReadinessCheck[];
@@ -107,7 +111,14 @@ export class MemberCore implements ServingCore {
     };
     this.traits = options.traits;
     this.#tokens = new Tokens(() => this.#running?.member ?? null, this.traits);
-    this.overload = new Overload(options, () => this.#running?.member.writeWaitMs() ?? 0, this.random);
+    // Before the other listeners, which read its figures.
+    this.onStop(eventLoop.onLag(0, (lag) => this.lag.probed(lag)));
+    this.overload = new Overload(
+      options,
+      this.lag,
+      () => this.#running?.member.writeWaitMs() ?? 0,
+      this.random,
+    );
     this.clients = new Clients(this.traits, options.tlsOptional ?? []);
     this.endingCredentials = new EndingCredentials(this.clients, this.#tokens);
     this.#tokens.set(options.tokens ?? null);
@@ -402,6 +413,7 @@ export class MemberCore implements ServingCore {
     this.overload.pressure.stop();
     this.overload.waiting.stop();
     this.#pause.stop();
+    this.lag.stop();
   }
 
   mustBeRunning(): void {

@@ -1,5 +1,6 @@
 /** A running member, with its subscribers. */
 
+import { isIn } from "../api/diagnosis/condition.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { every } from "../cluster/runtime/wake-ups.ts";
 import { CatchUp } from "./access/catch-up.ts";
@@ -53,7 +54,8 @@ export class RunningMember {
       uptimeMs: performance.now() - startedAtMs,
       subscriptions: this.subscriptions.count,
       // A provider that knows no other member cannot renew through a closed port either.
-      hasBacklog: this.#arePortsClosed || core.overload.acceptQueues.hasBacklog,
+      hasBacklog: this.#arePortsClosed || isIn("backlog", core.overload.acceptQueues),
+      requestWaitMs: core.overload.requestWaitMs,
     }));
     const spreading = new Spreading(core, this.subscriptions);
     const stopSpreading = every(spreadEveryMs, () => {

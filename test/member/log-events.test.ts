@@ -3,6 +3,7 @@ import type { LogFields, Logger } from "../../src/base/observability/logger.ts";
 import { Metrics } from "../../src/serving/metrics/metrics.ts";
 import type { Instance } from "../../src/state/registry/model.ts";
 import type { RegistryEvent } from "../../src/state/machine/commands.ts";
+import { LagMeter } from "../../src/cluster/replica/condition/lag.ts";
 import { CpuShortage } from "../../src/member/cpu-shortage.ts";
 import { HoldLog } from "../../src/member/hold-log.ts";
 import { RequestCounts } from "../../src/serving/clients/request-counts.ts";
@@ -200,11 +201,16 @@ test("many short pauses are a shortage of CPU, and one long pause is not", () =>
   const requests = new RequestCounts();
   requests.add("192.0.2.9", "batch");
   const cpu = new CpuShortage("n1", logger, requests);
+  const lag = new LagMeter({ monotonicMs: () => 0 });
+  const probed = (lagMs: number, elapsedMs: number): void => {
+    lag.probed({ lagMs, elapsedMs, workMs: 0, dueAtMs: 0 });
+    cpu.update(lag);
+  };
   const fiveSeconds = (lagMs: number) => {
-    for (let i = 0; i < 50; i += 1) cpu.probed({ lagMs, elapsedMs: 100 });
+    for (let i = 0; i < 50; i += 1) probed(lagMs, 100);
     return cpu.checks();
   };
-  cpu.probed({ lagMs: 30_000, elapsedMs: 30_010 });
+  probed(30_000, 30_010);
   expect([0, 90, 0].map(fiveSeconds)).toMatchObject([[], [{ ok: true, code: "member_slow" }], []]);
   expect(lines).toEqual([
     expect.stringMatching(/^warn short of CPU .*"batch".*"192.0.2.9"/),

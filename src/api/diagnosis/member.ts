@@ -6,6 +6,7 @@
 
 import type { ReadinessCheck } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
+import { isIn } from "./condition.ts";
 import { isExplainedByLag } from "./speed.ts";
 import type { Code } from "./verdict.ts";
 
@@ -165,7 +166,7 @@ function diskCheck(facts: MemberFacts): ReadinessCheck {
   if (logFailure?.kind === "full")
     return disk("disk_full", "the disk is full; free some space, and writing continues by itself");
   if (logFailure !== null) return disk("out_of_resources", shortage(logFailure));
-  if (diskPendingMs >= facts.diskStallMs)
+  if (isIn("hanging_disk", { writeMs: diskPendingMs }, { hanging_disk: facts.diskStallMs }))
     return isExplainedByLag(diskPendingMs, facts.recentLagMs)
       ? disk(
           "member_slow",

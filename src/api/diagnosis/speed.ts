@@ -3,9 +3,10 @@
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { printableLine } from "../../base/lib/printable.ts";
 import type { ClusterMember, Json } from "../types.ts";
+import { isIn } from "./condition.ts";
 import { verdict, type Code, type Verdict } from "./verdict.ts";
 
-/** A write that takes longer, or an event loop that is later, is slow. */
+/** A write that takes longer is worth a finding. */
 const slowMs = 500;
 
 /** A write takes about four turns of the event loop, and may wait for the write before it. */
@@ -36,7 +37,7 @@ export function onSpeed({ id, diskWriteMs, eventLoopLagMs }: ClusterMember): rea
         advice: fasterDisk,
       }),
     );
-  if (lagMs >= slowMs || (writeMs >= slowMs && !isDiskSlow))
+  if (isIn("lagging", { lagMs }) || (writeMs >= slowMs && !isDiskSlow))
     verdicts.push(
       verdict("member_slow", {
         member: id,

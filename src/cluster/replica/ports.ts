@@ -6,6 +6,7 @@
  * because the simulator could not control their order.
  */
 
+import { states, type Condition } from "../../api/diagnosis/condition.ts";
 import type { MemberHealth } from "../../api/diagnosis/member.ts";
 import type { ConnectionCause, Weakness } from "../../api/diagnosis/tolerance.ts";
 import type { MemberSetup, ReadinessCheck } from "../../api/types.ts";
@@ -157,6 +158,13 @@ export interface MemberReport {
   readonly unreached?: readonly NodeId[] | undefined;
   /** Its own, and those of its new connections to the others. */
   readonly weaknesses?: readonly Weakness[] | undefined;
+  /** Members of 1.4.0 neither send nor take it. */
+  readonly condition?: Condition | undefined;
+}
+
+/** The states among these names. A later release may know more of them. */
+export function knownStates(names: readonly string[]): Condition {
+  return states.filter((state) => names.includes(state));
 }
 
 /** How a member talks to the others. */
@@ -174,8 +182,10 @@ export interface ServingReport {
   readonly uptimeMs: number;
   /** Open watches, long polls and connections of clients. */
   readonly subscriptions: number;
-  /** Whether clients that must connect are not heard: they queue up, or the ports are closed. */
+  /** Whether new connections are not taken in time: they queue up, or the ports are closed. */
   readonly hasBacklog?: boolean;
+  /** How long the next request has waited for earlier ones. It is not sent to other members. */
+  readonly requestWaitMs?: number;
 }
 
 export interface MemoryReport extends MemoryUse {

@@ -8,6 +8,7 @@
  */
 
 import type { ReadinessCheck } from "../../api/types.ts";
+import type { Condition } from "../../api/diagnosis/condition.ts";
 import { readinessChecks, type DownReason } from "../../api/diagnosis/member.ts";
 import { failuresTolerated, type Weakness } from "../../api/diagnosis/tolerance.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
@@ -38,10 +39,10 @@ import { ClusterWatchProgress, type WatchProgress } from "./members/watch-progre
 import { Applier, type EventListener } from "./driver/applier.ts";
 import { PersistQueue } from "./driver/persist-queue.ts";
 import { RaftDriver } from "./driver/raft-driver.ts";
+import { Measurements } from "./condition/measurements.ts";
 import { Capacity } from "./leadership/capacity.ts";
 import { DiskSpace } from "./leadership/disk-space.ts";
 import { Health } from "./leadership/health.ts";
-import { Measurements } from "./leadership/measurements.ts";
 import { isHashCheap, StateHashes } from "./leadership/state-hashes.ts";
 import { Weaknesses } from "./leadership/weaknesses.ts";
 import type {
@@ -166,8 +167,9 @@ export class Replica implements RegistryMember, PeerHandler {
       this.capacity,
       this.#upgrades,
     );
+    measurements.writes = this.writes;
     this.renewals = new Renewals(options, applier, this.writes);
-    const ownTrouble = new OwnTrouble(driver, applier, this.#health, this.writes);
+    const ownTrouble = new OwnTrouble(driver, applier, this.#health, measurements);
     this.#migration = new CheckMigration(options, driver, applier, proposals);
     this.#expiry = new Expiry(options, driver, applier, proposals, ownTrouble, this.#migration);
     this.reads = new Reads(options, driver, applier);
@@ -397,6 +399,10 @@ export class Replica implements RegistryMember, PeerHandler {
 
   downReason(): DownReason | null {
     return this.#health.downReason;
+  }
+
+  get condition(): Condition {
+    return this.#health.report().condition ?? [];
   }
 
   /** The leader's own clock; elsewhere the last stamp in the log plus the time since, within limits. */

@@ -1,8 +1,10 @@
 /** The options of a replica: its identity, its ports, and its settings with their defaults. */
 
+import { thresholdOf, type Thresholds } from "../../api/diagnosis/condition.ts";
 import { defaultRaftConfig, type RaftConfig } from "../raft/config.ts";
 import type { Member } from "../raft/types.ts";
 import type { BootstrapClient } from "./bootstrap/bootstrap-port.ts";
+import type { LagMeter } from "./condition/lag.ts";
 import type { ReplicaObserver } from "./observer.ts";
 import type {
   Clock,
@@ -23,6 +25,8 @@ export interface ReplicaPorts {
   readonly newcomers: Pick<BootstrapClient, "identity">;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  /** Of the event loop that runs the replica. */
+  readonly lag: LagMeter;
   /** Absent where free disk space cannot be measured. */
   readonly volume?: DiskVolume;
   /** Absent where memory cannot be measured. */
@@ -164,12 +168,17 @@ export const defaultReplicaSettings: ReplicaSettings = {
   snapshotIdleMs: 30_000,
   diskFullRetryMs: 1_000,
   newcomerWaitMs: 2_000,
-  diskStallMs: 4_000,
-  diskSlowMs: 100,
-  leaderLagMs: 250,
+  diskStallMs: thresholdOf("hanging_disk"),
+  diskSlowMs: thresholdOf("slow_disk"),
+  leaderLagMs: thresholdOf("slow_to_lead"),
   diskSoftBytes: 128 * 1024 * 1024,
   diskReserveBytes: 64 * 1024 * 1024,
   reportIntervalMs: 1_000,
   probeEveryReports: 22,
   hashEveryEntries: 512,
 };
+
+/** The thresholds of the condition table that are settings. */
+export function thresholdsOf({ diskStallMs, diskSlowMs, leaderLagMs }: ReplicaSettings): Thresholds {
+  return { hanging_disk: diskStallMs, slow_disk: diskSlowMs, slow_to_lead: leaderLagMs };
+}

@@ -1,8 +1,9 @@
 /**
- * Measures how late the event loop of this process is, with one timer for all users. Each user only gives a
- * threshold.
+ * Probes how late the event loop of this process is, with one timer for all users. `replica/condition/lag.ts` makes the
+ * figures from these probes.
  */
 
+import type { Lag } from "../replica/condition/lag.ts";
 import { sharedDelayMs } from "./wake-ups.ts";
 
 const probeMs = 10;
@@ -12,15 +13,6 @@ const idleProbeMs = 100;
 const idleAfterMs = 250;
 /** `check` probes when the last probe is older than this. */
 const overdueMs = 5 * probeMs;
-
-export interface Lag {
-  /** How late this probe came, milliseconds. Also large after a pause of the process or of the machine. */
-  readonly lagMs: number;
-  /** The part of `lagMs` that this thread spent working. The rest is waiting for a processor. */
-  readonly workMs: number;
-  /** Time since the last probe, milliseconds. */
-  readonly elapsedMs: number;
-}
 
 interface Listener {
   readonly fromMs: number;
@@ -35,6 +27,7 @@ export class EventLoopMonitor {
   #delayMs = idleProbeMs;
   #checkedAtMs = -Infinity;
   #probedAtMs = 0;
+  #dueAtMs = 0;
   #cpuMs = 0;
 
   /**
@@ -71,7 +64,13 @@ export class EventLoopMonitor {
     this.#stop();
     this.#intervalMs = intervalMs;
     this.#delayMs = sharedDelayMs(intervalMs);
-    this.#timer = setInterval(() => this.#probe(), this.#delayMs).unref();
+    this.#dueAtMs = performance.now() + this.#delayMs;
+    this.#timer = setInterval(() => this.#onTimer(), this.#delayMs).unref();
+  }
+
+  #onTimer(): void {
+    this.#dueAtMs = performance.now() + this.#delayMs;
+    this.#probe();
   }
 
   #stop(): void {
@@ -86,11 +85,12 @@ export class EventLoopMonitor {
     const lateMs = Math.max(0, elapsedMs - this.#delayMs);
     // A pause may have begun right after the last probe. An idle member must not take it for a shorter one.
     const lagMs = lateMs < overdueMs ? lateMs : elapsedMs - probeMs;
-    const lag = { lagMs, workMs: Math.min(lateMs, cpuMs - this.#cpuMs), elapsedMs };
+    const workMs = Math.min(lateMs, cpuMs - this.#cpuMs);
     this.#probedAtMs = nowMs;
     this.#cpuMs = cpuMs;
     const intervalMs = nowMs - this.#checkedAtMs < idleAfterMs ? probeMs : idleProbeMs;
     if (intervalMs === idleProbeMs || intervalMs !== this.#intervalMs) this.#probeEvery(intervalMs);
+    const lag = { lagMs, workMs, elapsedMs, dueAtMs: this.#dueAtMs };
     for (const { fromMs, report } of this.#listeners) if (lagMs >= fromMs) report(lag);
   }
 }

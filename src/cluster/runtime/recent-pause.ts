@@ -4,42 +4,38 @@
  * another member has acknowledged in the meantime.
  */
 
+import { isIn } from "../../api/diagnosis/condition.ts";
+import { recentMs, type LagMeter } from "../replica/condition/lag.ts";
 import { eventLoop } from "./event-loop.ts";
-
-/** Clients may have given up after a pause of this length, milliseconds. */
-const pauseMs = 500;
-/** For this long after a pause, a request may be from before it, milliseconds. */
-const recentMs = 2_000;
 
 /** A probe this late may have come in the middle of a long turn of the event loop, milliseconds. */
 const busyMs = 30;
 
 export class RecentPause {
-  #lastMs = 0;
-  #isRecentUntilMs = 0;
+  readonly #lag: LagMeter;
   /** When the turns began that are being timed. */
   #turnsSinceMs: number | null = null;
   #longTurns = { ms: 0, untilMs: 0 };
-  readonly stop = eventLoop.onLag(busyMs, ({ lagMs }) => {
-    const nowMs = performance.now();
-    if (this.#turnsSinceMs === null) this.#timeTurns(nowMs);
-    if (lagMs < pauseMs) return;
-    this.#lastMs = lagMs + (nowMs < this.#isRecentUntilMs ? this.#lastMs : 0);
-    this.#isRecentUntilMs = nowMs + recentMs;
+  readonly stop = eventLoop.onLag(busyMs, () => {
+    if (this.#turnsSinceMs === null) this.#timeTurns(performance.now());
   });
+
+  constructor(lag: LagMeter) {
+    this.#lag = lag;
+  }
 
   get isRecent(): boolean {
     // The first request after a pause may be read before the timer of the event loop runs.
     eventLoop.check();
-    return performance.now() < this.#isRecentUntilMs;
+    return isIn("paused", this.#lag);
   }
 
   /**
-   * How long a request may have waited unseen. Pauses that follow each other closely count as one. Long turns of the
-   * event loop count too: among thousands of short requests no probe is very late, but each request waits for all others.
+   * How long a request may have waited unseen. Long turns of the event loop count too: among thousands of short requests
+   * no probe is very late, but each request waits for all others.
    */
   get lengthMs(): number {
-    const pausedMs = this.isRecent ? this.#lastMs : 0;
+    const pausedMs = this.isRecent ? this.#lag.pauseMs : 0;
     const nowMs = performance.now();
     const { ms, untilMs } = this.#longTurns;
     return Math.max(pausedMs, nowMs - (this.#turnsSinceMs ?? nowMs), nowMs < untilMs ? ms : 0);

@@ -4,6 +4,7 @@
  * instance. `service-metrics.ts` has a limited number of services.
  */
 
+import { states, type Condition } from "../../api/diagnosis/condition.ts";
 import type { KeyspaceUse, MemoryUse } from "../../api/diagnosis/capacity.ts";
 import { codes, type Verdict } from "../../api/diagnosis/verdict.ts";
 import type { Json } from "../../api/types.ts";
@@ -24,6 +25,7 @@ export interface MemberSample {
   readonly lastIndex: number;
   readonly revision: number;
   readonly staleMs: number;
+  readonly condition: Condition;
   readonly instances: Readonly<Record<string, number>>;
   readonly services: number;
   readonly suspectInstances: number;
@@ -92,6 +94,11 @@ export class Metrics {
   readonly #loopDelay = this.#gauge(
     "rollcall_event_loop_delay_seconds",
     "Recent event-loop lag caused by this process's own work.",
+  );
+  readonly #condition = this.#gauge(
+    "rollcall_member_condition",
+    "1 for each state of a slow member that this member is in, otherwise 0.",
+    ["state"],
   );
   readonly #connections = this.#gauge("rollcall_http_connections", "Open client connections.");
   readonly #connectionsUnread = this.#gauge(
@@ -430,6 +437,7 @@ export class Metrics {
     const sample = this.#sample?.();
     if (sample === undefined) return;
     for (const [gauge, read] of this.#singles) gauge.set(read(sample));
+    for (const state of states) this.#condition.set({ state }, Number(sample.condition.includes(state)));
     for (const role of roles) this.#role.set({ role }, role === sample.role ? 1 : 0);
     for (const [status, number] of Object.entries(sample.instances)) this.#instances.set({ status }, number);
     for (const [queue, number] of Object.entries(sample.waiting)) this.#waiting.set({ queue }, number);

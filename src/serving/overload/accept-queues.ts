@@ -6,11 +6,6 @@
  * Node cannot read the length of a queue. But a socket that has a new connection in every turn has never been empty.
  */
 
-import { slowMs } from "../../cluster/replica/expiry/own-trouble.ts";
-
-/** As for the leader's other signs of slowness. */
-export const backlogMs = slowMs;
-
 /** Connections that wait in the kernel for each socket. Beyond these, clients have to try again after a second. */
 export const queueLength = 1_024;
 
@@ -36,11 +31,12 @@ export class AcceptQueues {
     this.#ofThisTurn.add(listener);
   }
 
-  /** No connection waits for longer than a lap. So a socket that is never empty, but quick, has no backlog. */
-  get hasBacklog(): boolean {
-    const isSlow = ({ lapSinceMs, lastLapMs }: Streak): boolean =>
-      Math.max(lastLapMs, performance.now() - lapSinceMs) >= backlogMs;
-    return this.#streaks.values().some(isSlow);
+  /** No connection waits for longer than a lap. So the wait stays short at a socket that is never empty, but quick. */
+  get connectionWaitMs(): number {
+    const lapsMs = this.#streaks
+      .values()
+      .map(({ lapSinceMs, lastLapMs }) => Math.max(lastLapMs, performance.now() - lapSinceMs));
+    return Math.max(0, ...lapsMs);
   }
 
   #endTurn(): void {

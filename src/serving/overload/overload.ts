@@ -1,11 +1,13 @@
 /** The limits that requests of all protocols share. README.md says what each is for. */
 
+import type { Thresholds } from "../../api/diagnosis/condition.ts";
+import type { LagMeter } from "../../cluster/replica/condition/lag.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 import { priorities, type Priority } from "../policy.ts";
 import { AcceptQueues } from "./accept-queues.ts";
 import { Admission, defaultAdmissionLimits, type AdmissionLimits } from "./admission.ts";
 import { BodyMemory } from "./body-memory.ts";
-import { defaultPressureLimits, Pressure, type PressureLimits } from "./pressure.ts";
+import { Pressure } from "./pressure.ts";
 import { noRates, RateLimits, type Rates } from "./rate-limits.ts";
 import { Turns } from "./turns.ts";
 import { Waiting } from "./waiting.ts";
@@ -13,7 +15,7 @@ import { Waiting } from "./waiting.ts";
 export interface OverloadOptions {
   readonly metrics: Metrics;
   readonly admissionLimits?: AdmissionLimits;
-  readonly pressureLimits?: PressureLimits;
+  readonly thresholds?: Thresholds;
   /** The request bodies that are held at a time, bytes. Requests of high priority have a separate, equal budget. */
   readonly bodyBytesMax?: number;
   /** For each token and each address. */
@@ -30,13 +32,14 @@ export class Overload {
   readonly waiting: Waiting;
   readonly rateLimits: RateLimits;
   readonly datagramRateLimits: RateLimits;
+  readonly #writeWaitMs: () => number;
   readonly #bodyMemory: { readonly high: BodyMemory; readonly others: BodyMemory };
 
   /** `writeWaitMs`: how long a registration waits at present before it is sent to the leader. */
-  constructor(options: OverloadOptions, writeWaitMs: () => number, random: () => number) {
+  constructor(options: OverloadOptions, lag: LagMeter, writeWaitMs: () => number, random: () => number) {
     const { metrics, bodyBytesMax = bodyBytesMaxDefault } = options;
-    const waitMs = (): number => Math.max(this.turns.waitMs, writeWaitMs());
-    this.pressure = new Pressure(options.pressureLimits ?? defaultPressureLimits, waitMs);
+    this.#writeWaitMs = writeWaitMs;
+    this.pressure = new Pressure(lag, () => this.requestWaitMs, options.thresholds);
     const limits = options.admissionLimits ?? defaultAdmissionLimits;
     this.admission = new Admission(limits, this.pressure, (priority) => metrics.rejected(priority), random);
     this.waiting = new Waiting(limits.requestsMax, random);
@@ -44,6 +47,10 @@ export class Overload {
     this.datagramRateLimits = new RateLimits(options.rates ?? noRates);
     this.#bodyMemory = { high: new BodyMemory(bodyBytesMax), others: new BodyMemory(bodyBytesMax) };
     for (const priority of priorities) metrics.rejected(priority, 0);
+  }
+
+  get requestWaitMs(): number {
+    return Math.max(this.turns.waitMs, this.#writeWaitMs());
   }
 
   /** A request that waits keeps its body. Such bodies must not crowd out those of other clients. */

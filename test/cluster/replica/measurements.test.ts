@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import type { RaftDriver } from "../../../src/cluster/replica/driver/raft-driver.ts";
-import { Measurements } from "../../../src/cluster/replica/leadership/measurements.ts";
+import { Measurements } from "../../../src/cluster/replica/condition/measurements.ts";
 import type { LogStore } from "../../../src/cluster/replica/ports.ts";
 import { replicaOptions } from "../../support/clusters/replica-options.ts";
+import { probedLag } from "../../support/time/probed-lag.ts";
 import { VirtualProcess, VirtualTime } from "../../support/time/virtual-time.ts";
 
 /** Of a member that should have a turn every 50 ms. */
@@ -10,11 +11,14 @@ function bench(hasMoreToApply = false) {
   const time = new VirtualTime();
   const log = { oldestPendingMs: () => 0 } as unknown as LogStore;
   const driver = { core: { hasMoreToApply }, unreadSinceMs: 0 };
-  const options = replicaOptions(new VirtualProcess(time), { log });
+  const process = new VirtualProcess(time);
+  const { lag, probe } = probedLag(process, 50);
+  const options = replicaOptions(process, { log, lag });
   const measurements = new Measurements(options, driver as unknown as RaftDriver);
   const turnAfter = (ms: number): void => {
     driver.unreadSinceMs = time.nowMs;
     time.runFor(ms);
+    probe();
     measurements.turn(time.nowMs);
   };
   /** The lag after checks that each follow a turn so long after the one before it. */

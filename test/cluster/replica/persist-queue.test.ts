@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Message } from "../../../src/cluster/raft/messages.ts";
 import { PersistQueue } from "../../../src/cluster/replica/driver/persist-queue.ts";
 import type { RaftDriver, TimelessInput } from "../../../src/cluster/replica/driver/raft-driver.ts";
-import type { Measurements } from "../../../src/cluster/replica/leadership/measurements.ts";
+import type { Measurements } from "../../../src/cluster/replica/condition/measurements.ts";
 import type {
   LogStore,
   PeerNetwork,

@@ -183,6 +183,22 @@ test("a backlog is reported to a member of 1.4.0", () => {
   expect(decodeResponse(encodeResponse(withBacklog, 5), frameBytesMax)).toEqual(withBacklog);
 });
 
+test("the states of a member reach the others, except those of 1.4.0, who would refuse the report", () => {
+  const report = { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [] };
+  const reply: PeerResponse = { kind: "report", report: { ...report, condition: ["busy", "backlog"] } };
+  expect(decodeResponse(encodeResponse(reply, 6), frameBytesMax)).toEqual(reply);
+  expect(encodeResponse(reply, 5)).toEqual(encodeResponse({ kind: "report", report }, 5));
+  expect(encodeRequest(reply)).toEqual(encodeRequest({ kind: "report", report }));
+});
+
+test("a state that only a later release knows is ignored", () => {
+  const report = { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [] };
+  const later = { kind: "report", report: { ...report, condition: ["swapping", "busy"] } } as PeerResponse;
+  expect(decodeResponse(encodeResponse(later, 6), frameBytesMax)).toMatchObject({
+    report: { condition: ["busy"] },
+  });
+});
+
 test("weaknesses reach a member of 1.4.0", () => {
   const weaknesses = [{ member: "n1", peer: "n2", cause: "secret", detail: "refused" }] as const;
   const report = { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [] };

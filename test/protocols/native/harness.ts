@@ -78,7 +78,7 @@ export async function serveNothing(options: ServeOptions = {}): Promise<Served> 
     traits: protocolTraits,
     random: seededRandom(1),
     // The machine that runs the tests may be busy.
-    pressureLimits: { lagMs: Number.POSITIVE_INFINITY, waitMs: 1_000 },
+    thresholds: { busy: Number.POSITIVE_INFINITY },
     ...options,
   });
   const server = createHttpServer(core, {

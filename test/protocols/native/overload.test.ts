@@ -137,7 +137,7 @@ test("pressure rises while a measure is above its target, falls while both are b
 });
 
 test("pressure also rises while requests arrive so fast that no timer runs", () => {
-  const pressure = new Pressure({ lagMs: 1_000, waitMs: 1 }, () => 100);
+  const pressure = new Pressure({ workLagMs: 0 }, () => 100, { queueing: 1 });
   for (const endMs = performance.now() + 5_000; pressure.level === 0 && performance.now() < endMs;)
     pressure.update();
   expect(pressure.level).toBeGreaterThan(0);

@@ -11,6 +11,7 @@ const sample: MemberSample = {
   lastIndex: 42,
   revision: 12,
   staleMs: 250,
+  condition: ["backlog"],
   instances: { up: 3, down: 1 },
   services: 2,
   suspectInstances: 1,
@@ -48,6 +49,8 @@ test("the state is sampled when metrics are read", async () => {
   expect(valueIn(text, 'rollcall_peer_lag_entries{peer="n2"}')).toBe(5);
   expect(valueIn(text, 'rollcall_peer_round_trip_seconds{peer="n2"}')).toBe(0.003);
   expect(valueIn(text, "rollcall_stale_seconds")).toBe(0.25);
+  expect(valueIn(text, 'rollcall_member_condition{state="backlog"}')).toBe(1);
+  expect(valueIn(text, 'rollcall_member_condition{state="busy"}')).toBe(0);
   expect(valueIn(text, "rollcall_failures_tolerated")).toBe(1);
   expect(valueIn(text, 'rollcall_queue_length{queue="renewals"}')).toBe(9);
 

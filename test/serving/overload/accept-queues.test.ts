@@ -2,8 +2,9 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { isIn, thresholdOf } from "../../../src/api/diagnosis/condition.ts";
 import { etcdServer } from "../../../src/protocols/etcd/server.ts";
-import { AcceptQueues, backlogMs } from "../../../src/serving/overload/accept-queues.ts";
+import { AcceptQueues } from "../../../src/serving/overload/accept-queues.ts";
 import { serve } from "../../protocols/native/harness.ts";
 import { restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
@@ -11,6 +12,7 @@ beforeEach(stopClock);
 afterEach(restoreClock);
 
 const turnMs = 100;
+const backlogMs = thresholdOf("backlog");
 
 /** A member whose every turn takes 100 ms. `turns` resolves with whether it reported a backlog in each. */
 async function slowMember() {
@@ -61,7 +63,7 @@ test.for([
       queues.accepted(listener);
       await nextTurn();
       vi.advanceTimersByTime(msPerConnection);
-      if (ms >= backlogMs) seen.add(queues.hasBacklog);
+      if (ms >= backlogMs) seen.add(isIn("backlog", queues));
     }
     expect([...seen]).toEqual([hasBacklog]);
   },

@@ -20,6 +20,7 @@ import { loadInTurns } from "../../../src/cluster/replica/snapshots/load-registr
 import { Replica } from "../../../src/cluster/replica/replica.ts";
 import type { ReplicaOptions, ReplicaSettings } from "../../../src/cluster/replica/settings.ts";
 import { noNewcomers } from "../../support/clusters/replica-options.ts";
+import { probedLag } from "../../support/time/probed-lag.ts";
 import type { VirtualTime } from "../../support/time/virtual-time.ts";
 import type { Random } from "../random.ts";
 import { addressesAsAdded, type Addresses } from "./addresses.ts";
@@ -265,6 +266,7 @@ export class SimMember {
       membershipAt: noEntry,
     };
     const self = endpoint as typeof endpoint & { handler: Replica };
+    const { lag, probe } = probedLag(process, settings.raft.tickMs);
     const options: ReplicaOptions = {
       self: { id: this.id, incarnation: this.incarnation, ...this.#addresses },
       clusterId,
@@ -276,6 +278,7 @@ export class SimMember {
         newcomers: noNewcomers,
         clock: process,
         scheduler: process,
+        lag,
         random: this.#random.fork().next,
       },
       settings: { ...settings, commandVersion: this.isUpgraded ? settings.commandVersion : sharedVersion },
@@ -310,7 +313,10 @@ export class SimMember {
     this.#network.attach(self);
     this.#hooks.started(this, storage.report);
     replica.start();
-    process.every(settings.raft.tickMs, () => replica.tick());
+    process.every(settings.raft.tickMs, () => {
+      probe();
+      replica.tick();
+    });
   }
 
   #newProcess(): SimProcess {

@@ -4,7 +4,7 @@
  */
 
 import type { DownReason } from "../../../src/api/diagnosis/member.ts";
-import { downAfterMs } from "../../../src/cluster/replica/leadership/self-check.ts";
+import { thresholdOf } from "../../../src/api/diagnosis/condition.ts";
 import type { ReadinessCheck } from "../../../src/api/types.ts";
 import { RollcallError } from "../../../src/base/lib/errors.ts";
 import { decodeCommands, encodeCommands } from "../../../src/state/machine/command-codec.ts";
@@ -54,7 +54,7 @@ export class LocalMember implements RegistryMember {
   leaderId: string | null;
   /** Without it, the member counts as cut off after `withoutLeaderMsMax`. */
   givenDownReason: DownReason | null = null;
-  withoutLeaderMsMax = downAfterMs;
+  withoutLeaderMsMax = thresholdOf("down");
   #hadLeaderAtMs = performance.now();
   /** Every write with its options. */
   readonly submitted: { readonly command: Command; readonly options: WriteOptions }[] = [];

@@ -1,6 +1,7 @@
 /** What replicas are given in tests. */
 
 import type { Member, Membership, NodeId } from "../../../src/cluster/raft/types.ts";
+import { LagMeter } from "../../../src/cluster/replica/condition/lag.ts";
 import { silentObserver } from "../../../src/cluster/replica/observer.ts";
 import {
   defaultReplicaSettings,
@@ -38,7 +39,7 @@ export function replicaOptions(
     self: memberOf("n1"),
     clusterId: "test",
     version: "0.0.0",
-    ports: { clock: process, scheduler: process, ...ports } as ReplicaPorts,
+    ports: { clock: process, scheduler: process, lag: new LagMeter(process), ...ports } as ReplicaPorts,
     settings: { ...defaultReplicaSettings, ...settings },
     observer: silentObserver,
   };

@@ -20,6 +20,7 @@ import type { RaftEvent } from "../../../src/cluster/raft/io.ts";
 import type { Command, CommandResult } from "../../../src/state/machine/commands.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { memberOf, membershipOf, noNewcomers } from "./replica-options.ts";
+import { probedLag } from "../time/probed-lag.ts";
 import { VirtualProcess, VirtualTime } from "../time/virtual-time.ts";
 import type {
   BootstrapClient,
@@ -120,6 +121,7 @@ export class VirtualCluster {
     const disk = this.disks.get(id) ?? new VirtualDisk();
     this.disks.set(id, disk);
     const recovered = disk.recover();
+    const { lag, probe } = probedLag(process, this.#settings.raft.tickMs);
     const options = {
       self: memberOf(id),
       clusterId: "test",
@@ -131,6 +133,7 @@ export class VirtualCluster {
         newcomers: { identity: (peer: BootstrapPeer) => this.newcomers.identity(peer) },
         clock: process,
         scheduler: process,
+        lag,
         volume: {
           measure: (done: (freeBytes: number | null) => void) => process.soon(() => done(this.freeBytes(id))),
           releaseReserve: () => void this.reserves.push(`${id} released`),
@@ -155,7 +158,10 @@ export class VirtualCluster {
     const replica = new Replica(options, { boot, base: snapshot.base, registry });
     this.#running.set(id, { replica, process });
     replica.start();
-    process.every(this.#settings.raft.tickMs, () => replica.tick());
+    process.every(this.#settings.raft.tickMs, () => {
+      probe();
+      replica.tick();
+    });
     return replica;
   }
 

@@ -9,7 +9,7 @@
 import { assert } from "../../../base/lib/assert.ts";
 import type { Effect } from "../../raft/io.ts";
 import type { Message } from "../../raft/messages.ts";
-import type { Measurements } from "../leadership/measurements.ts";
+import type { Measurements } from "../condition/measurements.ts";
 import type { StorageDone, StorageFailure } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { RaftDriver } from "./raft-driver.ts";

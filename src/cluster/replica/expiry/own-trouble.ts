@@ -1,15 +1,16 @@
 /** Notices when Rollcall itself could not take renewals: it had no leader, it was slow, or one member failed. */
 
+import { isIn, thresholdOf } from "../../../api/diagnosis/condition.ts";
 import type { TroubleSpan } from "../../../state/registry/data/holds.ts";
 import type { NodeId } from "../../raft/types.ts";
+import type { Measurements } from "../condition/measurements.ts";
 import type { Applier } from "../driver/applier.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { Health } from "../leadership/health.ts";
-import type { Writes } from "../writes/writes.ts";
 import { longTroubleMs } from "./lost-time.ts";
 
-/** Half of the time after which Nacos clients, the least patient, give up a request. */
-export const slowMs = 1_500;
+/** A leader that is paused for this long delays commits as much. */
+const slowMs = thresholdOf("slow_commits");
 
 /** After a pause of this member, the others' reports are out of date for this long. */
 const reportsRenewedMs = 1_500;
@@ -21,7 +22,7 @@ export class OwnTrouble {
   readonly #driver: RaftDriver;
   readonly #applier: Applier;
   readonly #health: Health;
-  readonly #writes: Writes;
+  readonly #measurements: Measurements;
   /** When this member last had a leader that commits. */
   #ledAtMs = -Infinity;
   #ledInTerm = -1;
@@ -33,11 +34,11 @@ export class OwnTrouble {
   #resumedAtMs = -Infinity;
   #members: readonly NodeId[] = [];
 
-  constructor(driver: RaftDriver, applier: Applier, health: Health, writes: Writes) {
+  constructor(driver: RaftDriver, applier: Applier, health: Health, measurements: Measurements) {
     this.#driver = driver;
     this.#applier = applier;
     this.#health = health;
-    this.#writes = writes;
+    this.#measurements = measurements;
   }
 
   /** To be called often, on every member. Only a leader finds anything. */
@@ -66,15 +67,10 @@ export class OwnTrouble {
     const removed = before.members.filter((id) => !this.#members.includes(id));
     const found = [...(areMostFailing ? [] : failing), ...removed].map((id) => seen("member", id, before.at));
     if (gapMs > longTroubleMs) found.push(seen("outage", null, now));
-    const delayMs = Math.max(this.#commitDelayMs(nowMs), this.#writes.waitMs);
-    if (delayMs > slowMs) found.push(seen("slow", null, Math.min(before.at, now - delayMs)));
+    const { commitMs } = this.#measurements;
+    if (isIn("slow_commits", { commitMs }))
+      found.push(seen("slow", null, Math.min(before.at, now - commitMs)));
     else if (areMostFailing || (!isNewTerm && gapMs > slowMs)) found.push(seen("slow", null, before.at));
     return found;
-  }
-
-  #commitDelayMs(nowMs: number): number {
-    const { core } = this.#driver;
-    const oldest = core.entryAt(this.#applier.base.last.index + 1);
-    return oldest ? core.clusterTime(nowMs) - oldest.clusterTime : 0;
   }
 }

@@ -3,9 +3,10 @@
  * cannot tell that it is slow: its heartbeats still come in time.
  */
 
+import { thresholdOf } from "../../../api/diagnosis/condition.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Fitness } from "../ports.ts";
-import type { ReplicaSettings } from "../settings.ts";
+import { thresholdsOf, type ReplicaSettings } from "../settings.ts";
 import type { Pause } from "./transfer-attempts.ts";
 
 export interface LeaderCandidate {
@@ -31,13 +32,13 @@ export const signs: readonly Sign[] = [
   {
     reason: "disk hangs",
     figure: "writeMs",
-    threshold: ({ diskStallMs }) => diskStallMs,
+    threshold: (settings) => thresholdOf("hanging_disk", thresholdsOf(settings)),
     pauseMaxMs: hangPauseMs,
   },
   {
     reason: "disk is too slow to lead",
     figure: "writeMs",
-    threshold: ({ diskSlowMs }) => diskSlowMs,
+    threshold: (settings) => thresholdOf("slow_disk", thresholdsOf(settings)),
     pauseMaxMs: Infinity,
   },
   {
@@ -49,7 +50,7 @@ export const signs: readonly Sign[] = [
   {
     reason: "event-loop lag is too high to lead",
     figure: "lagMs",
-    threshold: ({ leaderLagMs }) => leaderLagMs,
+    threshold: (settings) => thresholdOf("slow_to_lead", thresholdsOf(settings)),
     pauseMaxMs: Infinity,
   },
 ];

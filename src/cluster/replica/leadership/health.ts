@@ -5,6 +5,7 @@
  * count for fault tolerance (`weaknesses.ts`).
  */
 
+import { conditionOf, hasEffect, type Condition, type Figures } from "../../../api/diagnosis/condition.ts";
 import type { DownReason } from "../../../api/diagnosis/member.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
@@ -13,7 +14,7 @@ import type { ReplicaOptions } from "../settings.ts";
 import type { Capacity } from "./capacity.ts";
 import { memberThatStopsGrowth, type DiskSpace } from "./disk-space.ts";
 import { betterLeader, timesBetter, type LeaderCandidate } from "./fitness.ts";
-import type { Measurements } from "./measurements.ts";
+import type { Measurements } from "../condition/measurements.ts";
 import type { StateHashes } from "./state-hashes.ts";
 import { successors, type Successor } from "./successors.ts";
 import { TransferAttempts } from "./transfer-attempts.ts";
@@ -22,9 +23,6 @@ import type { Weaknesses } from "./weaknesses.ts";
 
 /** How long a report is valid, in intervals of reports. */
 const validIntervals = 5;
-
-/** A member whose every turn is this late loses renewals, because a request takes several turns. */
-const troubleLagMs = 500;
 
 /**
  * The leader counts as slow after this many checks in a row. By then the reports show whether all members are, as on
@@ -144,15 +142,27 @@ export class Health {
 
   /** The members at which renewals may get lost. */
   get troubledMembers(): readonly NodeId[] {
-    const { self, settings } = this.#options;
     const isTroubled = (id: NodeId): boolean => {
+      if (id === this.#options.self.id && this.downReason !== null) return true;
       const report = this.latestReportOf(id);
-      if (report?.serving?.hasBacklog === true) return true;
-      if (id === self.id) return this.downReason !== null || (this.#measurements.lagMs ?? 0) >= troubleLagMs;
-      if (report === null || report.health === "down") return true;
-      return (report.lagMs ?? 0) >= troubleLagMs || (report.writeMs ?? 0) >= settings.diskStallMs;
+      if (report === null) return id !== this.#options.self.id;
+      return hasEffect(this.#conditionIn(report), "losesRenewals");
     };
     return this.#driver.core.membership.members.map(({ id }) => id).filter(isTroubled);
+  }
+
+  /** A member of 1.4.0 sends only some of its figures. */
+  #conditionIn({ condition, lagMs, writeMs, health, serving }: MemberReport): Condition {
+    const figures = { lagMs, writeMs, symptomMs: health === "down" ? Infinity : 0 };
+    return condition ?? this.#conditionOf(figures, serving);
+  }
+
+  #conditionOf(figures: Figures, serving: ServingReport | undefined): Condition {
+    const ofServing = {
+      requestWaitMs: serving?.requestWaitMs ?? 0,
+      connectionWaitMs: serving?.hasBacklog === true ? Infinity : 0,
+    };
+    return conditionOf({ ...figures, ...ofServing }, this.#measurements.thresholds);
   }
 
   /** On the leader: the voters that could lead instead, the best first. */
@@ -166,17 +176,20 @@ export class Health {
 
   /** The report of this member to the others. */
   report(): MemberReport {
+    const serving = this.localServing?.();
+    const figures = { ...this.#measurements.figures, symptomMs: this.#selfCheck.symptomMs };
     return {
       writeMs: this.#measurements.writeMs,
       isSpaceShort: this.#diskSpace.isShort,
       lagMs: this.#measurements.lagMs,
       checkpoints: this.#stateHashes.checkpoints,
       memory: this.#capacity.report,
-      serving: this.localServing?.(),
+      serving,
       peerTls: this.#options.ports.peers.tlsReport?.(),
       health: this.#selfCheck.health,
       unreached: this.#driver.core.membership.voters.filter((id) => !this.#reaches(id)),
       weaknesses: this.#weaknesses.own,
+      condition: this.#conditionOf(figures, serving),
     };
   }
 

@@ -3,6 +3,7 @@
  * reports and every port go by this. A lack of disk space or memory does not count here, because renewals still work.
  */
 
+import { isIn } from "../../../api/diagnosis/condition.ts";
 import type { DownReason, MemberHealth } from "../../../api/diagnosis/member.ts";
 import { isExplainedByLag } from "../../../api/diagnosis/speed.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -10,13 +11,7 @@ import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { MemberReport } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import { timesBetter } from "./fitness.ts";
-import type { Measurements } from "./measurements.ts";
-
-/** A member is down once a symptom has lasted this long. An election or a new connection takes less. */
-export const downAfterMs = 3_000;
-
-/** Data that is older than this, beyond the heartbeats that confirm it, is a symptom. */
-const behindMs = 2_000;
+import type { Measurements } from "../condition/measurements.ts";
 
 /** Another member is judged by this many reports, because a slow disk looks fast at the start of each write. */
 const reportsJudged = 3;
@@ -49,6 +44,12 @@ export class SelfCheck {
     return this.#sinceMs.size === 0 ? "up" : "unknown";
   }
 
+  /** For how long the oldest of the present symptoms has lasted. */
+  get symptomMs(): number {
+    const { nowMs } = this.#driver;
+    return nowMs - Math.min(nowMs, ...this.#sinceMs.values());
+  }
+
   /** `report`: null if the member has not responded. */
   asked(id: NodeId, report: MemberReport | null): void {
     if (report === null) this.#others.delete(id);
@@ -61,20 +62,20 @@ export class SelfCheck {
       if (!this.#hasSymptom(kind)) this.#sinceMs.delete(kind);
       else if (!this.#sinceMs.has(kind)) this.#sinceMs.set(kind, nowMs);
     }
-    const kind = kinds.find((one) => nowMs - (this.#sinceMs.get(one) ?? nowMs) >= downAfterMs);
+    const kind = kinds.find((one) => isIn("down", { symptomMs: nowMs - (this.#sinceMs.get(one) ?? nowMs) }));
     this.#downReason = kind === undefined ? null : { kind, isOtherBetter: this.#isOtherBetter(kind) };
   }
 
   #hasSymptom(kind: DownReason["kind"]): boolean {
-    const { core, isLeader, nowMs } = this.#driver;
-    const { ports, settings } = this.#options;
+    const { core, isLeader } = this.#driver;
+    const { ports } = this.#options;
     switch (kind) {
       case "removed":
         return core.isRemoved;
       case "cutOff":
         return core.leader === null;
       case "behind":
-        return core.staleness(nowMs) > behindMs + 2 * settings.raft.heartbeatTicks * settings.raft.tickMs;
+        return isIn("behind", { behindMs: this.#measurements.behindMs });
       // Raft's messages need only one side to dial. Forwarded writes need the follower to dial.
       case "cannotForward":
         if (core.leader === null || isLeader) return false;

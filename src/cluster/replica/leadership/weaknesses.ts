@@ -9,7 +9,7 @@ import type { PersistQueue } from "../driver/persist-queue.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { MemberReport, PeerView } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
-import type { Measurements } from "./measurements.ts";
+import type { Measurements } from "../condition/measurements.ts";
 import { PeerProbes } from "./peer-probes.ts";
 import type { StateHashes } from "./state-hashes.ts";
 

@@ -20,7 +20,7 @@ import type {
   ClientsReport,
   Weakness,
 } from "../../replica/ports.ts";
-import { weaknessCauses } from "../../replica/ports.ts";
+import { knownStates, weaknessCauses } from "../../replica/ports.ts";
 import { decodeFrames, encodeFrame } from "./frames.ts";
 
 /** Released members send and expect these words. */
@@ -29,6 +29,9 @@ const healthFromWire = { well: "up", unsure: "unknown", troubled: "down" } as co
 
 /** The first version whose findings have a hash of the secrets in the token file. */
 const secretsProtocol = 6;
+
+/** The first version whose reports name the states of the member. A new state needs no further version. */
+const conditionProtocol = 6;
 
 export function encodeRequest(request: PeerRequest): Buffer {
   return encodeFrame(encode(requestToArray(request)));
@@ -155,7 +158,9 @@ function responseFields(response: PeerResponse, protocol: number): readonly unkn
     case "findings":
       return findingsFields(response, protocol);
     case "report":
-      return [reportFields(response.report)];
+      return [
+        reportFields(response.report, protocol >= conditionProtocol ? response.report.condition : undefined),
+      ];
   }
 }
 
@@ -411,7 +416,7 @@ function readSetup(fields: FieldReader): Findings["setup"] {
   };
 }
 
-function reportFields(report: MemberReport): readonly unknown[] {
+function reportFields(report: MemberReport, condition?: readonly string[]): readonly unknown[] {
   const { writeMs, isSpaceShort, lagMs, checkpoints, memory, serving, peerTls } = report;
   const { health, unreached, weaknesses } = report;
   const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
@@ -424,7 +429,7 @@ function reportFields(report: MemberReport): readonly unknown[] {
     unreached === undefined ? null : [unreached],
     weaknesses === undefined ? null : [weaknesses.map(weaknessFields)],
   ];
-  return [...fields, ...optional];
+  return [...fields, ...optional, ...(condition === undefined ? [] : [[condition]])];
 }
 
 function readReport(fields: FieldReader): MemberReport {
@@ -456,5 +461,6 @@ function readReport(fields: FieldReader): MemberReport {
     health: optional("standing", (health) => healthFromWire[health.oneOf(Object.values(healthToWire))]),
     unreached: optional("unreached", (unreached) => unreached.list("members", (item) => item.text())),
     weaknesses: optional("weaknesses", readWeaknesses),
+    condition: optional("condition", (part) => knownStates(part.list("states", (item) => item.text()))),
   };
 }

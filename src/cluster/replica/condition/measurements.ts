@@ -1,7 +1,8 @@
-/** Measures the health of this member: how long its disk takes for a write, and how late it is with its own work. */
+/** Collects the figures from which `api/diagnosis/condition.ts` makes the states of this member. */
 
+import { isIn, type Figures, type Thresholds } from "../../../api/diagnosis/condition.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
-import type { ReplicaOptions } from "../settings.ts";
+import { thresholdsOf, type ReplicaOptions } from "../settings.ts";
 
 /** Late on this many checks in a row, so that one long garbage collection does not count. */
 const lagChecks = 5;
@@ -13,16 +14,18 @@ const turnsPerWrite = 4;
 const lateTurnCountsMs = 1_000;
 
 export class Measurements {
+  readonly thresholds: Thresholds;
+  /** Set once the writes exist, which need this object themselves. */
+  writes = { waitMs: 0 };
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   /** From the start of each write until its end was seen: an upper bound. */
   readonly #writeTimes = new WriteTimes();
   /** How long turns have seen each write unfinished: a lower bound, which a busy event loop cannot raise. */
   readonly #provenWriteTimes = new WriteTimes();
-  #lastTurnMs: number | null = null;
   #lateTurnAtMs = -Infinity;
-  /** When this member last had nothing more to apply. */
-  #caughtUpAtMs = -Infinity;
+  /** When this member last had nothing more to apply. Null before the first turn. */
+  #caughtUpAtMs: number | null = null;
   /** Since the last check. */
   #maxLagMs = 0;
   readonly #checkedLags: number[] = [];
@@ -30,24 +33,34 @@ export class Measurements {
   constructor(options: ReplicaOptions, driver: RaftDriver) {
     this.#options = options;
     this.#driver = driver;
+    this.thresholds = thresholdsOf(options.settings);
+  }
+
+  /** Without the figures of `serving/`, and without `symptomMs`, which is made from states. */
+  get figures(): Figures {
+    const { clock, lag } = this.#options.ports;
+    const { workLagMs, pauseMs, latePercent } = lag;
+    const { lagMs, commitMs, behindMs, writeMs } = this;
+    const provenWriteMs = this.provenWriteMs(clock.monotonicMs());
+    return { workLagMs, pauseMs, latePercent, lagMs, commitMs, behindMs, provenWriteMs, writeMs };
   }
 
   // ------------------------------------------------------------------ lag
 
-  /** To be called in every turn. An event loop that is free has a turn in every tick. */
+  /** To be called in every turn of the replica. */
   turn(nowMs: number): void {
-    const { raft, diskSlowMs } = this.#options.settings;
-    const isFirst = this.#lastTurnMs === null;
-    const lagMs = Math.max(0, nowMs - (this.#lastTurnMs ?? nowMs) - raft.tickMs);
-    if (isFirst || !this.#driver.core.hasMoreToApply) this.#caughtUpAtMs = nowMs;
-    this.#lastTurnMs = nowMs;
+    const { diskSlowMs } = this.#options.settings;
+    const takenMs = this.#options.ports.lag.takeTurnLagMs();
+    // Loading the state before the first turn delays no client.
+    const lagMs = this.#caughtUpAtMs === null ? 0 : takenMs;
+    if (this.#caughtUpAtMs === null || !this.#driver.core.hasMoreToApply) this.#caughtUpAtMs = nowMs;
     this.#maxLagMs = Math.max(this.#maxLagMs, lagMs);
     if (lagMs >= diskSlowMs / turnsPerWrite) this.#lateTurnAtMs = nowMs;
   }
 
   /** To be called once for each report to the other members, after `turn`. */
   check(nowMs: number): void {
-    this.#checkedLags.push(Math.max(this.#maxLagMs, nowMs - this.#caughtUpAtMs));
+    this.#checkedLags.push(Math.max(this.#maxLagMs, nowMs - (this.#caughtUpAtMs ?? nowMs)));
     if (this.#checkedLags.length > lagChecks) this.#checkedLags.shift();
     this.#maxLagMs = 0;
   }
@@ -63,9 +76,24 @@ export class Measurements {
 
   /** The longest lag of the last seconds, including that of the turn that is due now. */
   get recentLagMs(): number {
-    const nowMs = this.#options.ports.clock.monotonicMs();
-    const dueMs = nowMs - (this.#lastTurnMs ?? nowMs) - this.#options.settings.raft.tickMs;
-    return Math.max(dueMs, this.#maxLagMs, ...this.#checkedLags);
+    return Math.max(this.#options.ports.lag.turnLagMs, this.#maxLagMs, ...this.#checkedLags);
+  }
+
+  // ------------------------------------------------------------------ replication
+
+  /** On the leader: how long the oldest write has waited, in the log or before it. 0 on other members. */
+  get commitMs(): number {
+    const { core, isLeader } = this.#driver;
+    if (!isLeader) return 0;
+    const oldest = core.entryAt(core.status.appliedIndex + 1);
+    const now = core.clusterTime(this.#options.ports.clock.monotonicMs());
+    return Math.max(oldest ? now - oldest.clusterTime : 0, this.writes.waitMs);
+  }
+
+  /** How old the data was in the last turn, beyond the two heartbeats that confirm it. */
+  get behindMs(): number {
+    const { heartbeatTicks, tickMs } = this.#options.settings.raft;
+    return this.#driver.core.staleness(this.#driver.nowMs) - 2 * heartbeatTicks * tickMs;
   }
 
   // ------------------------------------------------------------------ disk
@@ -84,7 +112,7 @@ export class Measurements {
 
   /** Whether the disk hangs. Such a member neither leads nor tries to. */
   get isDiskHanging(): boolean {
-    return this.pendingWriteMs >= this.#options.settings.diskStallMs;
+    return isIn("hanging_disk", { writeMs: this.pendingWriteMs }, this.thresholds);
   }
 
   /** How long a write takes at least, milliseconds, to judge the own disk. 0 while unknown. */
