@@ -114,12 +114,11 @@ export class Member {
   readonly #core: MemberCore;
   readonly #http: HttpServer;
   readonly #end = Promise.withResolvers<void>();
-  readonly #stopLagReports: () => void;
+  /** Stops every timer and listener that this class has started. The jobs of `#core` stop earlier, with the ports. */
+  readonly #jobs = new DisposableStack();
   readonly #peerSecret: PeerSecret | null;
   readonly #credentialFiles: CredentialFiles;
   readonly #nextStart: NextStart;
-  readonly #stopCredentialChecks: () => void;
-  readonly #stopCertificateWarnings: () => void;
   #bootstrap: Bootstrap | null = null;
   #replica: Replica | null = null;
   /** Made for the first request. It never changes. */
@@ -128,7 +127,6 @@ export class Member {
   #earlierBackups: EarlierBackups | null = null;
   #succession: Succession | null = null;
   #rejoining: Rejoining | null = null;
-  #stopTicks: () => void = () => {};
   /** Entering the cluster, which may take until other members are up. Never rejects. */
   #entering: Promise<void> = Promise.resolve();
   /** Its state is wrong and its folder has no mark, so a restart by a supervisor would serve that state. */
@@ -197,7 +195,7 @@ export class Member {
     this.#nextStart = new NextStart(config, optionsFile, logger);
     const certificates = new CertificateExpiry(config, logger, this.#metrics);
     certificates.update(access);
-    this.#stopCertificateWarnings = every(certificateWarningMs, () => certificates.log());
+    this.#every(certificateWarningMs, () => certificates.log());
     this.#core = new MemberCore({
       logger: logger.child({ component: "http" }),
       metrics: this.#metrics,
@@ -268,14 +266,22 @@ export class Member {
       if (peerTls !== null) this.#network.setTls(peerTls);
       probeAgain();
     });
-    this.#stopCredentialChecks = every(credentialsCheckMs, () => void this.reloadCredentials());
-    this.#stopLagReports = eventLoop.onLag(0, ({ lagMs, workMs }) => {
+    this.#every(credentialsCheckMs, () => void this.reloadCredentials());
+    const stopLagReports = eventLoop.onLag(0, ({ lagMs, workMs }) => {
       cpu.update(this.#core.lag);
       this.#metrics.loopLag.record(lagMs);
       // Operators who read about an election want to know that this process was paused.
       if (lagMs >= reportedLagMs)
         logger.warn({ lagMs: Math.round(lagMs), workMs: Math.round(workMs) }, "event loop was blocked");
     });
+    this.#jobs.defer(stopLagReports);
+  }
+
+  /** Runs `task` until the member stops, or until the returned function is called. */
+  #every(ms: number, task: () => void): () => void {
+    const stop = every(ms, task);
+    this.#jobs.defer(stop);
+    return stop;
   }
 
   /**
@@ -411,31 +417,25 @@ export class Member {
     this.#metrics.sampleWith(() => sampleOf(replica, this.#network));
     const rejoining = new Rejoining(replica, this.#network, nodeClock, this.#logger);
     this.#rejoining = rejoining;
-    const stopWaiting = this.#serveWithState(replica);
+    this.#serveWithState(replica);
     this.#network.start(clusterId, replica);
     replica.start();
     this.#scheduleBackups(replica);
     this.#watchFolder(replica);
     // At once, because a member that is the only voter stands for election with its first tick.
     replica.tick();
-    const stopTicks = every(tickMs, () => replica.tick());
-    const stopRejoining = every(rejoiningTickMs, () =>
+    this.#every(tickMs, () => replica.tick());
+    const stopRejoining = this.#every(rejoiningTickMs, () =>
       rejoining.isOver ? stopRejoining() : void rejoining.tick(),
     );
     const garbage = new Garbage(replica);
-    const stopCollections = every(garbageTickMs, () => garbage.tick());
+    this.#every(garbageTickMs, () => garbage.tick());
     const stopChecks = runHealthChecks(replica, {
       networks: this.#config.checkNetworks,
       openMax: connectionsWithin(openFilesMax(), this.#config.watchesMax).probes,
       onProbe: (kind, outcome, delayMs) => this.#metrics.probeEnded(kind, outcome, delayMs),
     });
-    this.#stopTicks = () => {
-      stopTicks();
-      stopWaiting();
-      stopRejoining();
-      stopCollections();
-      stopChecks();
-    };
+    this.#jobs.defer(stopChecks);
   }
 
   /** False if a restore has replaced the cluster. The member then stays up, so that a supervisor does not restart it forever. */
@@ -464,8 +464,8 @@ export class Member {
     this.#end.reject(new StartError(cannotContinue));
   }
 
-  /** A new learner serves only when it has a state, because its lists would be empty. Returns how to stop waiting. */
-  #serveWithState(replica: Replica): () => void {
+  /** A new learner serves only when it has a state, because its lists would be empty. */
+  #serveWithState(replica: Replica): void {
     const lacksState = (): boolean => {
       const { membership, lastIndex, recovering } = replica.status;
       return lastIndex <= 1 && !recovering && !membership.voters.includes(replica.id);
@@ -477,9 +477,8 @@ export class Member {
       stop();
       if (this.#stopping === null) this.#core.setMember(replica);
     };
-    const stop = every(this.#config.tickMs, look);
+    const stop = this.#every(this.#config.tickMs, look);
     look();
-    return stop;
   }
 
   #withdraw(replica: Replica, disagreement: Disagreement): void {
@@ -575,16 +574,13 @@ export class Member {
     await this.#http.handOver(untilMs(stopShares.handOver));
     await this.#http.stop(Math.min(shutdownMs / 2, untilMs(stopShares.requests)));
     if (replica !== null) await new Promise<void>((resolve) => replica.stop(resolve));
-    this.#stopTicks();
+    this.#jobs.dispose();
     await this.#network.stop();
     // A first start that is under way may still be writing.
     await this.#entering;
     await backupsStopped;
     await this.#lostFiles?.stop();
     await this.#storage.close();
-    this.#stopLagReports();
-    this.#stopCredentialChecks();
-    this.#stopCertificateWarnings();
     this.#logger.info({ tookMs: Math.round(nodeClock.monotonicMs() - startedMs) }, "stopped");
   }
 }
