@@ -61,7 +61,8 @@ export class Spreading {
     const counts = new Map<string, number>();
     const uptimesMs = new Map<string, number>();
     for (const [id, report] of reports) {
-      if (report?.isReady !== true) return;
+      // A client that is moved to a member with a backlog may lose its lease there.
+      if (report?.isReady !== true || report.hasBacklog === true) return;
       counts.set(id, report.subscriptions);
       uptimesMs.set(id, report.uptimeMs);
     }

@@ -1,10 +1,12 @@
 /**
- * Notices that new connections queue up in the kernel. Node accepts one from each listening socket in a turn of its event
+ * Notices that new connections queue up, in the kernel or for their handshakes. Node accepts one from each listening socket in a turn of its event
  * loop. So when turns are long, a client that must connect again can wait for longer than its lease. Nothing else shows
  * that, because the clients that are connected still get quick responses.
  *
  * Node cannot read the length of a queue. But a socket that has a new connection in every turn has never been empty.
  */
+
+import { Handshakes } from "./handshakes.ts";
 
 /** Connections that wait in the kernel for each socket. Beyond these, clients have to try again after a second. */
 export const queueLength = 1_024;
@@ -20,6 +22,14 @@ export class AcceptQueues {
   /** By listening socket. */
   readonly #streaks = new Map<object, Streak>();
   #ofThisTurn = new Set<object>();
+  readonly #handshakes: Handshakes[] = [];
+
+  /** The queue of handshakes for one more port. */
+  addHandshakes(): Handshakes {
+    const handshakes = new Handshakes();
+    this.#handshakes.push(handshakes);
+    return handshakes;
+  }
 
   accepted(listener: object): void {
     const nowMs = performance.now();
@@ -31,12 +41,12 @@ export class AcceptQueues {
     this.#ofThisTurn.add(listener);
   }
 
-  /** No connection waits for longer than a lap. So the wait stays short at a socket that is never empty, but quick. */
+  /** No connection waits in the kernel for longer than a lap. So the wait stays short at a socket that is never empty, but quick. */
   get connectionWaitMs(): number {
     const lapsMs = this.#streaks
       .values()
       .map(({ lapSinceMs, lastLapMs }) => Math.max(lastLapMs, performance.now() - lapSinceMs));
-    return Math.max(0, ...lapsMs);
+    return Math.max(0, ...lapsMs, ...this.#handshakes.map(({ waitMs }) => waitMs));
   }
 
   #endTurn(): void {

@@ -44,6 +44,9 @@ const refusals: Readonly<Record<Priority, { readonly from: number; readonly all:
   high: { from: Number.POSITIVE_INFINITY, all: Number.POSITIVE_INFINITY },
 };
 
+/** From this pressure on, all lists are refused, and some registrations. */
+export const allListsRefusedFrom = refusals.list.all;
+
 /** Gives the place back. May be called more than once. */
 type Leave = () => void;
 

@@ -10,16 +10,22 @@ export const handshakesPerTurn = 8;
 
 export class Handshakes {
   /** Oldest first. */
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting: { readonly sinceMs: number; readonly begin: () => void }[] = [];
+
+  /** How long the oldest connection has waited, milliseconds. */
+  get waitMs(): number {
+    const [oldest] = this.#waiting;
+    return oldest === undefined ? 0 : performance.now() - oldest.sinceMs;
+  }
 
   /** Resolves when the connection may begin. */
   enter(): Promise<void> {
     if (this.#waiting.length === 0) setImmediate(() => this.#nextTurn());
-    return new Promise((begin) => this.#waiting.push(begin));
+    return new Promise((begin) => this.#waiting.push({ sinceMs: performance.now(), begin }));
   }
 
   #nextTurn(): void {
-    for (const begin of this.#waiting.splice(-handshakesPerTurn)) begin();
+    for (const { begin } of this.#waiting.splice(-handshakesPerTurn)) begin();
     if (this.#waiting.length > 0) setImmediate(() => this.#nextTurn());
   }
 }

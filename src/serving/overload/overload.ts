@@ -5,7 +5,7 @@ import type { LagMeter } from "../../cluster/replica/condition/lag.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 import { priorities, type Priority } from "../policy.ts";
 import { AcceptQueues } from "./accept-queues.ts";
-import { Admission, defaultAdmissionLimits, type AdmissionLimits } from "./admission.ts";
+import { Admission, allListsRefusedFrom, defaultAdmissionLimits, type AdmissionLimits } from "./admission.ts";
 import { BodyMemory } from "./body-memory.ts";
 import { Pressure } from "./pressure.ts";
 import { noRates, RateLimits, type Rates } from "./rate-limits.ts";
@@ -26,7 +26,7 @@ export const bodyBytesMaxDefault = 128 * 1024 * 1024;
 
 export class Overload {
   readonly acceptQueues = new AcceptQueues();
-  readonly turns = new Turns();
+  readonly turns = new Turns(this.acceptQueues);
   readonly pressure: Pressure;
   readonly admission: Admission;
   readonly waiting: Waiting;
@@ -39,7 +39,7 @@ export class Overload {
   constructor(options: OverloadOptions, lag: LagMeter, writeWaitMs: () => number, random: () => number) {
     const { metrics, bodyBytesMax = bodyBytesMaxDefault } = options;
     this.#writeWaitMs = writeWaitMs;
-    this.pressure = new Pressure(lag, () => this.requestWaitMs, options.thresholds);
+    this.pressure = new Pressure(lag, () => this.#pressingWaitMs, options.thresholds);
     const limits = options.admissionLimits ?? defaultAdmissionLimits;
     this.admission = new Admission(limits, this.pressure, (priority) => metrics.rejected(priority), random);
     this.waiting = new Waiting(limits.requestsMax, random);
@@ -50,6 +50,15 @@ export class Overload {
   }
 
   get requestWaitMs(): number {
+    return Math.max(this.turns.waitMs, this.turns.listWaitMs, this.#writeWaitMs());
+  }
+
+  /**
+   * Watches on open streams wait instead of being refused, so their queue may stay long at any pressure. Refusing
+   * registrations for that queue would keep out the providers that have given up a lease.
+   */
+  get #pressingWaitMs(): number {
+    if (this.pressure.level < allListsRefusedFrom) return this.requestWaitMs;
     return Math.max(this.turns.waitMs, this.#writeWaitMs());
   }
 

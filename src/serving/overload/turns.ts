@@ -2,9 +2,11 @@
  * Spreads many requests over several turns of the event loop. In between, the member handles renewals and the
  * messages of other members. So these stay fast, however many clients there are, and whatever they ask.
  *
- * Requests begin one after the other, because only then is it known how much time each has used.
+ * Requests begin one after the other, because only then is it known how much time each has used. Lists and new watches
+ * have a queue of their own, so that a provider that must register again does not wait behind thousands of them.
  */
 
+import { isIn, type Figures } from "../../api/diagnosis/condition.ts";
 import type { Priority } from "../policy.ts";
 
 /** No request begins in a turn that has lasted this long, milliseconds. */
@@ -19,6 +21,9 @@ export const requestsPerTurn = 64;
  */
 export const listWeight = 5;
 
+/** Lists go first in one of this many turns, so that a flood of other requests does not stop them altogether. */
+export const turnsPerListTurn = 4;
+
 /** A request comes to its work after about this many promises. If it needs more, the next one begins a little early. */
 const promisesUntilWork = 12;
 
@@ -30,56 +35,62 @@ interface Waiter {
 }
 
 export class Turns {
+  readonly #connections: Pick<Figures, "connectionWaitMs">;
+  #turn = 0;
+  #isTurnPlanned = false;
   #begun = 0;
   /** Null until a request runs in this turn. */
   #turnBeganAtMs: number | null = null;
   /** A request has begun, and has not come to its work yet. */
   #isRunning = false;
   /** Oldest first. */
-  readonly #waiting: Waiter[] = [];
-  /** These go before new requests, oldest first. */
-  readonly #resuming: (() => void)[] = [];
+  readonly #lists: Waiter[] = [];
+  readonly #others: Waiter[] = [];
 
-  /** How long the next request has waited, milliseconds. */
+  constructor(connections: Pick<Figures, "connectionWaitMs">) {
+    this.#connections = connections;
+  }
+
+  /** How long the next read or write has waited, milliseconds. */
   get waitMs(): number {
-    const [next] = this.#waiting;
-    return next === undefined ? 0 : performance.now() - next.sinceMs;
+    return waitMsOf(this.#others);
+  }
+
+  /** The same for the next list or watch. */
+  get listWaitMs(): number {
+    return waitMsOf(this.#lists);
   }
 
   /** Resolves when it is the request's turn. Undefined if that is now, as it always is for high priority. */
   enter(priority: Priority, sinceMs: number): Promise<void> | undefined {
-    if (priority === "high") return undefined;
-    const weight = priority === "list" ? listWeight : 1;
-    if (this.#waiting.length > 0 || !this.#isFree || this.#begun >= requestsPerTurn)
-      return new Promise((begin) => this.#waiting.push({ sinceMs, weight, begin }));
-    this.#count(weight);
-    return undefined;
+    return this.#enter(priority, sinceMs, priority === "list" ? listWeight : 1);
   }
 
   /**
    * The same for a request that has waited, such as for the read index. Many of those end their wait together, and
-   * have all their work before them.
+   * have all their work before them. They were counted when they began, so now only their time counts.
    */
   resume(priority: Priority): Promise<void> | undefined {
+    return this.#enter(priority, performance.now(), 0);
+  }
+
+  #enter(priority: Priority, sinceMs: number, weight: number): Promise<void> | undefined {
     if (priority === "high") return undefined;
-    if (!this.#isFree) return new Promise((begin) => this.#resuming.push(begin));
-    this.#count(0);
+    const queue = priority === "list" ? this.#lists : this.#others;
+    if (this.#isRunning || this.#others.length + queue.length > 0 || !this.#hasRoom)
+      return new Promise((begin) => queue.push({ sinceMs, weight, begin }));
+    this.#count(weight);
     return undefined;
   }
 
-  get #isFree(): boolean {
-    return !this.#isRunning && this.#resuming.length === 0 && this.#hasTime;
-  }
-
-  get #hasTime(): boolean {
-    return this.#turnBeganAtMs === null || performance.now() < this.#turnBeganAtMs + turnMs;
+  get #hasRoom(): boolean {
+    if (this.#turnBeganAtMs === null) return true;
+    return this.#begun < requestsPerTurn && performance.now() < this.#turnBeganAtMs + turnMs;
   }
 
   #count(weight: number): void {
-    if (this.#turnBeganAtMs === null) {
-      this.#turnBeganAtMs = performance.now();
-      setImmediate(this.#nextTurn);
-    }
+    this.#turnBeganAtMs ??= performance.now();
+    this.#planTurn();
     this.#begun += weight;
     this.#isRunning = true;
     void this.#letRun();
@@ -93,17 +104,33 @@ export class Turns {
 
   #beginNext(): void {
     this.#isRunning = false;
-    if (!this.#hasTime) return;
-    const resume = this.#resuming.shift();
-    const next = resume === undefined && this.#begun < requestsPerTurn ? this.#waiting.shift() : undefined;
-    const begin = resume ?? next?.begin;
-    if (begin === undefined) return;
-    this.#count(next?.weight ?? 0);
-    begin();
+    const next = this.#hasRoom ? this.#takeNext() : undefined;
+    if (next === undefined) return;
+    this.#count(next.weight);
+    next.begin();
+  }
+
+  #takeNext(): Waiter | undefined {
+    if (this.#turn % turnsPerListTurn === 0) return this.#lists.shift() ?? this.#others.shift();
+    if (this.#others.length > 0 || this.#lists.length === 0) return this.#others.shift();
+    // Only a few connections are accepted in each turn, so short turns let the returning clients in sooner.
+    return isIn("backlog", this.#connections) ? undefined : this.#lists.shift();
+  }
+
+  #planTurn(): void {
+    if (!this.#isTurnPlanned) setImmediate(this.#nextTurn);
+    this.#isTurnPlanned = true;
   }
 
   readonly #nextTurn = (): void => {
+    this.#isTurnPlanned = false;
+    this.#turn += 1;
     [this.#begun, this.#turnBeganAtMs] = [0, null];
+    if (this.#lists.length > 0) this.#planTurn();
     this.#beginNext();
   };
+}
+
+function waitMsOf([next]: readonly Waiter[]): number {
+  return next === undefined ? 0 : performance.now() - next.sinceMs;
 }

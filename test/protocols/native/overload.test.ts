@@ -4,11 +4,22 @@ import type { IncomingMessage } from "node:http";
 import { PassThrough } from "node:stream";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { policyOf } from "../../../src/serving/listeners/http/app.ts";
-import { Admission, defaultAdmissionLimits } from "../../../src/serving/overload/admission.ts";
+import {
+  Admission,
+  allListsRefusedFrom,
+  defaultAdmissionLimits,
+} from "../../../src/serving/overload/admission.ts";
 import { endpoints, nativeRoutes, pathsOf } from "../../../src/protocols/native/endpoints.ts";
 import { routing } from "../../../src/serving/listeners/http/routing.ts";
 import { policies, priorities, type Priority } from "../../../src/serving/policy.ts";
-import { listWeight, requestsPerTurn, turnMs, Turns } from "../../../src/serving/overload/turns.ts";
+import { thresholdOf } from "../../../src/api/diagnosis/condition.ts";
+import {
+  listWeight,
+  requestsPerTurn,
+  turnMs,
+  Turns,
+  turnsPerListTurn,
+} from "../../../src/serving/overload/turns.ts";
 import { nextLevel, Pressure, pressureMax } from "../../../src/serving/overload/pressure.ts";
 import { renewAfterMs } from "../../../src/protocols/native/schema/render.ts";
 import { aRequest, localCore } from "../../support/clusters/local-core.ts";
@@ -171,11 +182,12 @@ test("requests are refused while registrations wait for too long, and served aga
 /** Sends requests that each take `costMs`, and gives the names of those that began in each turn of the event loop. */
 async function turnsOf(
   requests: readonly (readonly [name: string, Priority, costMs: number])[],
+  connectionWaitMs = 0,
 ): Promise<string[][]> {
   let nowMs = 0;
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
-  const turns = new Turns();
+  const turns = new Turns({ connectionWaitMs });
   const begun: string[][] = [];
   // Every turn's mark comes before the requests that it lets begin.
   const ended = Promise.withResolvers<void>();
@@ -215,10 +227,11 @@ test("many cheap requests share a turn, and fewer lists and watches do", async (
   expect(await sizesFor("list", 2 * lists)).toEqual([lists, lists]);
 });
 
-test("requests that end a wait together go on in turns, before new requests", async () => {
+test("requests that end a wait together go on in turns, and do not count as new ones", async () => {
   const costly = (name: string) => [name, "read", 0.6 * turnMs] as const;
-  const requests = ["new 1", "new 2", "resumed 1", "resumed 2", "resumed 3"].map(costly);
-  expect(await turnsOf(requests)).toEqual([["new 1", "resumed 1"], ["resumed 2", "resumed 3"], ["new 2"]]);
+  const requests = ["resumed 1", "resumed 2", "resumed 3"].map(costly);
+  expect(await turnsOf(requests)).toEqual([["resumed 1", "resumed 2"], ["resumed 3"]]);
+  expect(await turnsOf(Array(2 * requestsPerTurn).fill(["resumed", "read", 0]))).toHaveLength(1);
 });
 
 test("linearizable reads that get their read index together do not all run in that turn", async () => {
@@ -236,8 +249,45 @@ test("linearizable reads that get their read index together do not all run in th
   await Promise.all(reads);
 });
 
+const many = (count: number, priority: Priority) =>
+  Array.from({ length: count }, () => [priority, priority, turnMs] as const);
+
+test("a registration passes the lists and watches that wait", async () => {
+  const begun = await turnsOf([...many(20, "list"), ...many(1, "registration")]);
+  expect(begun.flat().indexOf("registration")).toBe(1);
+});
+
+test("a list still begins while a flood of reads waits", async () => {
+  const begun = await turnsOf([...many(20, "read"), ...many(1, "list")]);
+  expect(begun.flat().indexOf("list")).toBe(turnsPerListTurn);
+});
+
+test("while new connections queue up, lists and watches leave most turns to them", async () => {
+  const turnsWithLists = async (connectionWaitMs: number) =>
+    (await turnsOf(many(3, "list"), connectionWaitMs)).flatMap((names, turn) =>
+      names.length > 0 ? turn : [],
+    );
+  expect(await turnsWithLists(0)).toEqual([0, 1, 2]);
+  expect(await turnsWithLists(thresholdOf("backlog"))).toEqual([0, turnsPerListTurn, 2 * turnsPerListTurn]);
+});
+
+test("a long wait of lists and watches gets lists refused, and a long wait of reads gets registrations refused too", async () => {
+  stopClock();
+  const { overload } = (await serve()).core;
+  const levelsWhile = (wait: "listWaitMs" | "waitMs"): number[] => {
+    vi.spyOn(overload.turns, wait, "get").mockReturnValue(60_000);
+    return Array.from({ length: 500 }, () => {
+      overload.pressure.update();
+      vi.advanceTimersByTime(10);
+      return overload.pressure.level;
+    });
+  };
+  expect(Math.max(...levelsWhile("listWaitMs"))).toBeCloseTo(allListsRefusedFrom, 1);
+  expect(Math.max(...levelsWhile("waitMs"))).toBe(pressureMax);
+});
+
 test("the wait of the next request counts from its arrival", () => {
-  const turns = new Turns();
+  const turns = new Turns({});
   expect([turns.enter("read", 0), turns.waitMs]).toEqual([undefined, 0]);
   void turns.enter("read", performance.now() - 50);
   expect(turns.waitMs).toBeGreaterThanOrEqual(50);

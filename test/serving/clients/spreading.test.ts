@@ -26,7 +26,7 @@ function afterRestart(before: Counts, balancer: Balancer, move: Move | null = {}
     counts: { ...before, n1: 0 },
     moved: 0,
     balancer,
-    n2: "ready" as "ready" | "not ready" | "down",
+    n2: "ready" as "ready" | "not ready" | "down" | "overloaded",
     n2StartedAtMs: 0,
     n3StartedAtMs: 0,
     restartN2: () => void (world.n2StartedAtMs = performance.now()),
@@ -58,7 +58,15 @@ function afterRestart(before: Counts, balancer: Balancer, move: Move | null = {}
     subscriptions: world.counts[id],
   });
   member.otherReports = () => [
-    ["n2", world.n2 === "down" ? null : reportOf("n2", world.n2StartedAtMs, world.n2 === "ready")],
+    [
+      "n2",
+      world.n2 === "down"
+        ? null
+        : {
+            ...reportOf("n2", world.n2StartedAtMs, world.n2 !== "not ready"),
+            hasBacklog: world.n2 === "overloaded",
+          },
+    ],
     ["n3", reportOf("n3", world.n3StartedAtMs, true)],
   ];
   world.pass(3_600);
@@ -124,14 +132,17 @@ test("clients spread out when a rolling restart stops each member as soon as the
   expect(world.counts.n1).toBeLessThan(120);
 });
 
-test.each(["down", "not ready"] as const)("nobody is moved while another member is %s", (state) => {
-  const world = afterRestart({ n1: 300, n2: 0, n3: 0 }, leastConnections);
-  expect(world.pass(17)).toBeGreaterThan(0);
-  world.n2 = state;
-  expect(world.pass(60)).toBe(0);
-  world.n2 = "ready";
-  expect(world.pass(1)).toBeGreaterThan(0);
-});
+test.each(["down", "not ready", "overloaded"] as const)(
+  "nobody is moved while another member is %s",
+  (state) => {
+    const world = afterRestart({ n1: 300, n2: 0, n3: 0 }, leastConnections);
+    expect(world.pass(17)).toBeGreaterThan(0);
+    world.n2 = state;
+    expect(world.pass(60)).toBe(0);
+    world.n2 = "ready";
+    expect(world.pass(1)).toBeGreaterThan(0);
+  },
+);
 
 test("nobody is moved later than ten minutes after a start", () => {
   const world = afterRestart({ n1: 300, n2: 0, n3: 0 }, leastConnections);

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { isIn, thresholdOf } from "../../../src/api/diagnosis/condition.ts";
 import { etcdServer } from "../../../src/protocols/etcd/server.ts";
 import { AcceptQueues } from "../../../src/serving/overload/accept-queues.ts";
+import { handshakesPerTurn } from "../../../src/serving/overload/handshakes.ts";
 import { serve } from "../../protocols/native/harness.ts";
 import { restoreClock, stopClock } from "../../support/time/fake-clock.ts";
 
@@ -68,3 +69,18 @@ test.for([
     expect([...seen]).toEqual([hasBacklog]);
   },
 );
+
+test("a connection whose handshake waits behind newer ones is a backlog too", async () => {
+  const queues = new AcceptQueues();
+  const handshakes = queues.addHandshakes();
+  const oldest = handshakes.enter();
+  for (let ms = 0; ms < backlogMs; ms += turnMs) {
+    expect(isIn("backlog", queues)).toBe(false);
+    for (let i = 0; i < handshakesPerTurn; i += 1) void handshakes.enter();
+    await nextTurn();
+    vi.advanceTimersByTime(turnMs);
+  }
+  expect(isIn("backlog", queues)).toBe(true);
+  await oldest;
+  expect(isIn("backlog", queues)).toBe(false);
+});
