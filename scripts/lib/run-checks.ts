@@ -47,6 +47,7 @@ const longFiles = [
   "client/provider/model",
   "cluster/replica/bad-days",
   "cluster/replica/ordinary-days",
+  "cluster/replica/overloaded-days",
   "cluster/replica/tolerance",
   "links/simulation",
   "member/probes/holds",

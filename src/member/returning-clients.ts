@@ -3,6 +3,7 @@
  * reach another one within its lease. If the next member stops while thousands are still connecting, many do not.
  */
 
+import { hasEffect } from "../api/diagnosis/condition.ts";
 import type { MemberReport } from "../cluster/replica/ports.ts";
 
 /** Fewer subscriptions than these move to another member within a second. */
@@ -36,8 +37,13 @@ export class ReturningClients {
       if (subscriptions < fleetMin || !areOthersReady) return !isAnySilent;
     }
     const hasGrown = subscriptions > (this.#busy?.subscriptions ?? 0) * (1 + usualGrowth);
-    if (hasGrown || isAnySilent || reports.some(({ hasBacklog }) => hasBacklog === true))
+    if (hasGrown || isAnySilent || latest.some((report) => report !== null && isOverloaded(report)))
       this.#busy = { atMs: nowMs, subscriptions };
     return nowMs - this.#busy!.atMs >= calmMs;
   }
+}
+
+/** A member of 1.4.0 reports a backlog, but no states. */
+function isOverloaded({ condition = [], serving }: MemberReport): boolean {
+  return hasEffect(condition, "delaysReturns") || serving?.hasBacklog === true;
 }

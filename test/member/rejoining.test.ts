@@ -75,7 +75,12 @@ test("after a restart of all members, the leader is ready at once", async () => 
 });
 
 /** The two members that have not restarted serve clients. A test may change what they report. */
-function aFleet(given: { subscriptions: number; isReady?: boolean; hasBacklog?: boolean }) {
+function aFleet(given: {
+  subscriptions: number;
+  isReady?: boolean;
+  hasBacklog?: boolean;
+  requestWaitMs?: number;
+}) {
   const { cluster, leader, other, started, readiness } = aCluster();
   const serving = { isReady: true, uptimeMs: 0, hasBacklog: false, ...given };
   for (const id of [leader, other]) cluster.replica(id).setServingReport(() => ({ ...serving }));
@@ -100,6 +105,11 @@ test("beside a fleet, a member is ready when clients have stopped arriving for s
   expect(await readiness(3 * calmMs)).toBe("ready");
   serving.hasBacklog = true;
   expect(await readiness(4 * calmMs)).toBe("ready");
+});
+
+test("a member is not ready while requests queue up at the others, although they accept every connection", async () => {
+  const { readiness } = aFleet({ subscriptions: 1_000, requestWaitMs: 5_000 });
+  expect([await readiness(0), await readiness(2 * calmMs)]).not.toContain("ready");
 });
 
 test("in a cluster whose clients never stop arriving, a member is ready after the limit", async () => {

@@ -38,7 +38,7 @@ interface Row {
   readonly effect: string;
   /** Renewals may get lost at this member, so its providers get extra time. */
   readonly losesRenewals?: true;
-  /** Clients that must connect or register again may have to wait for it, so their extra time does not run. */
+  /** Clients that must connect or register again may have to wait for it. Their extra time grows, and a restart waits. */
   readonly delaysReturns?: true;
 }
 
@@ -96,7 +96,7 @@ export const conditionTable = {
     figure: "connectionWaitMs",
     threshold: 1_500,
     when: "New connections wait # to be accepted, or it has closed its ports to stop",
-    effect: "A member that has just restarted is not ready yet, so `can-stop` waits",
+    effect: "Lists and watches wait for the new connections, and no client is moved to it",
     losesRenewals: true,
     delaysReturns: true,
   },

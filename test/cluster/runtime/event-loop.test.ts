@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { LagMeter } from "../../../src/cluster/replica/condition/lag.ts";
 import { EventLoopMonitor } from "../../../src/cluster/runtime/event-loop.ts";
 
 // Every test begins on the grid of wake-ups.
@@ -88,5 +89,16 @@ test("an idle member does not underestimate a pause that began right after a pro
   now += 510;
   monitor.check();
   expect(told).toEqual([3, 500]);
+  stop();
+});
+
+test("a long turn counts as a whole, although the requests in it probe the event loop often", () => {
+  const monitor = new EventLoopMonitor();
+  const meter = new LagMeter({ monotonicMs: () => now });
+  const stop = monitor.onLag(0, (lag) => meter.probed(lag));
+  for (monitor.check(); now < 1_000; monitor.check()) now += 50;
+  expect([meter.turnLagMs, meter.pauseMs]).toEqual([990, 0]);
+  fire(0);
+  expect([meter.takeTurnLagMs(), meter.takeTurnLagMs()]).toEqual([1_000, 0]);
   stop();
 });

@@ -399,6 +399,28 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
+    name: "the overload of one member gives no time back",
+    file: "cluster/replica/expiry/lost-time.ts",
+    find: `isHit ? this.#withOverloads`,
+    replace: `false ? this.#withOverloads`,
+    unitTest: {
+      file: "test/cluster/replica/overloaded-days.test.ts",
+      only: "keeps trying",
+      error: /a living provider was lost/,
+    },
+  },
+  {
+    name: "the overload of one member holds every provider",
+    file: "cluster/replica/expiry/lost-time.ts",
+    find: `isHit ? this.#withOverloads`,
+    replace: `true ? this.#withOverloads`,
+    unitTest: {
+      file: "test/cluster/replica/overloaded-days.test.ts",
+      only: "short of CPU",
+      error: /a dead provider is still listed/,
+    },
+  },
+  {
     name: "providers that are back count as heard all along",
     file: "cluster/replica/expiry/census.ts",
     find: `if (own !== null) count.interrupted += 1;`,

@@ -1,6 +1,11 @@
-/** What Rollcall's own trouble is worth to a silent provider. All times are cluster times. */
+/**
+ * What Rollcall's own trouble is worth to a silent provider. All times are cluster times.
+ *
+ * A `slow` span with a member is that member's overload. It counts only for a provider that trouble has hit already. Such a
+ * provider must connect or register again, and the leader cannot see at which member it waits.
+ */
 
-import type { Silence, TroubleSpan, Wait } from "../../../state/registry/data/holds.ts";
+import { withSpan, type Silence, type TroubleSpan, type Wait } from "../../../state/registry/data/holds.ts";
 import type { Hold } from "../../../state/registry/model.ts";
 
 /** After this long, clients have given up their connections and pause between attempts. */
@@ -27,22 +32,23 @@ export class LostTime {
   readonly #now: number;
   readonly #ofCluster: readonly TroubleSpan[];
   readonly #ofMembers: readonly TroubleSpan[];
+  /** The same as `#ofCluster`, as if the cluster had been slow whenever one member was overloaded. */
+  readonly #withOverloads: readonly TroubleSpan[];
 
   constructor(troubles: readonly TroubleSpan[], now: number) {
     this.#now = now;
-    this.#ofCluster = troubles.filter(({ cause }) => cause === "slow" || cause === "outage");
+    this.#ofCluster = troubles.filter(
+      ({ cause, member }) => (cause === "slow" && member === null) || cause === "outage",
+    );
     this.#ofMembers = troubles.filter(({ cause }) => cause === "member");
+    this.#withOverloads = troubles
+      .filter(({ cause, member }) => cause === "slow" && member !== null)
+      .reduce((spans, span) => withSpan(spans, { ...span, member: null }), this.#ofCluster);
   }
 
-  /**
-   * For how long the cluster could not take renewals between these times. An outage stops the cluster time, so it adds
-   * nothing. Its span may still be long, because 1.1.0 joins the outages of a minute.
-   */
+  /** For how long the cluster could not take renewals between these times. */
   between(from: number, to: number): number {
-    let lostMs = 0;
-    for (const { cause, since, lastAt } of this.#ofCluster)
-      if (cause === "slow") lostMs += Math.max(0, Math.min(lastAt, to) - Math.max(since, from));
-    return lostMs;
+    return slowBetween(this.#ofCluster, from, to);
   }
 
   /** The failure of the member that heard the provider last, if that may be the reason for its silence. */
@@ -60,24 +66,19 @@ export class LostTime {
   /** The latest deadline that any trouble gives. It is that of the wait if there was none. */
   delayOf(wait: Wait, isConnection: boolean): Delay {
     const { heardAt, dueAt, ttlMs } = wait;
-    const lostMs = this.between(heardAt, Infinity);
+    const failures = this.#ofMembers.filter((span) => isDuring(span, wait) && mayHaveUsed(span, wait));
+    const isHit = failures.length > 0 || this.#ofCluster.some((span) => span.lastAt >= heardAt);
+    const spans = isHit ? this.#withOverloads : this.#ofCluster;
+    const lostMs = slowBetween(spans, heardAt, Infinity);
     let latest: Delay = { cause: "slow", member: null, until: dueAt + lostMs };
     const allow = ({ cause, member }: TroubleSpan, until: number): void => {
       if (until >= latest.until) latest = { cause, member, until };
     };
-    for (const span of this.#ofCluster)
+    for (const span of spans)
       if (span.lastAt >= heardAt && (span.cause === "outage" || span.lastAt - span.since >= longTroubleMs))
         allow(span, span.lastAt + Math.max(ttlMs, returnMsMin));
-    for (const span of this.#ofMembers) {
-      if (!isDuring(span, wait)) continue;
-      // A TTL check has no time for a second attempt, and a balancer sends each heartbeat to another member.
-      const mayHaveUsed = wait.kind === "heartbeat" && heardAt < span.since + balancerMs;
-      if (span.member !== wait.member && !mayHaveUsed) continue;
-      allow(span, this.#afterFailure(span, wait, isConnection) + lostMs);
-    }
-    const isSlow = this.#ofCluster.some(
-      ({ cause, lastAt }) => cause === "slow" && this.#now - lastAt < goesOnMs,
-    );
+    for (const span of failures) allow(span, this.#afterFailure(span, wait, isConnection) + lostMs);
+    const isSlow = spans.some(({ cause, lastAt }) => cause === "slow" && this.#now - lastAt < goesOnMs);
     return { ...latest, isGrowing: isSlow };
   }
 
@@ -93,6 +94,19 @@ export class LostTime {
     const hasRecovered = lastAt < Math.min(twiceItsTtl, this.#now - goesOnMs);
     return Math.max(twiceItsTtl + goesOnMs, hasRecovered ? lastAt + ttlMs : 0);
   }
+}
+
+/** An outage stops the cluster time, so it adds nothing. Its span may still be long, because 1.1.0 joins the outages of a minute. */
+function slowBetween(spans: readonly TroubleSpan[], from: number, to: number): number {
+  let lostMs = 0;
+  for (const { cause, since, lastAt } of spans)
+    if (cause === "slow") lostMs += Math.max(0, Math.min(lastAt, to) - Math.max(since, from));
+  return lostMs;
+}
+
+/** A TTL check has no time for a second attempt, and a balancer sends each heartbeat to another member. */
+function mayHaveUsed({ member, since }: TroubleSpan, wait: Wait): boolean {
+  return member === wait.member || (wait.kind === "heartbeat" && wait.heardAt < since + balancerMs);
 }
 
 function isDuring({ since, lastAt }: TroubleSpan, { heardAt, dueAt }: Wait): boolean {

@@ -1,4 +1,4 @@
-/** Notices when Rollcall itself could not take renewals: it had no leader, it was slow, or one member failed. */
+/** Notices when Rollcall itself could not take renewals: it had no leader, it was slow, or one member failed or was overloaded. */
 
 import { isIn, thresholdOf } from "../../../api/diagnosis/condition.ts";
 import type { TroubleSpan } from "../../../state/registry/data/holds.ts";
@@ -61,11 +61,14 @@ export class OwnTrouble {
       const joined = since - seenAt < calmMsMin ? Math.min(since, seenAt) : since;
       return { cause, member, namespace: null, since: Math.max(0, Math.floor(joined)), lastAt: now };
     };
-    const failing = nowMs - this.#resumedAtMs < reportsRenewedMs ? [] : this.#health.troubledMembers;
+    const areReportsOld = nowMs - this.#resumedAtMs < reportsRenewedMs;
+    const failing = areReportsOld ? [] : this.#health.troubledMembers;
     const { voters } = core.membership;
     const areMostFailing = failing.filter((id) => voters.includes(id)).length > voters.length / 2;
     const removed = before.members.filter((id) => !this.#members.includes(id));
     const found = [...(areMostFailing ? [] : failing), ...removed].map((id) => seen("member", id, before.at));
+    if (!areReportsOld)
+      for (const id of this.#health.overloadedMembers) found.push(seen("slow", id, before.at));
     if (gapMs > longTroubleMs) found.push(seen("outage", null, now));
     const { commitMs } = this.#measurements;
     if (isIn("slow_commits", { commitMs }))

@@ -42,6 +42,8 @@ export class Health {
   readonly #selfCheck: SelfCheck;
   readonly #reports = new Map<NodeId, { readonly report: MemberReport; readonly atMs: number }>();
   readonly #asked = new Set<NodeId>();
+  /** Since when a connected member has let every question for its report time out. */
+  readonly #unreportedSinceMs = new Map<NodeId, number>();
   #lastReportsMs = -Infinity;
   #checked = [{ writeMs: 0, lagMs: 0 }];
   /** This member's last regular report. */
@@ -133,10 +135,9 @@ export class Health {
 
   /** A peer without a report counts, because it may be too busy to send one. */
   get hasServingPeer(): boolean {
-    const isStopping = (id: NodeId): boolean =>
-      this.#reports.get(id)?.report.weaknesses?.some(({ cause }) => cause === "stopping") === true;
     return this.#driver.core.membership.members.some(
-      ({ id }) => id !== this.#options.self.id && this.#reaches(id) && !isStopping(id),
+      ({ id }) =>
+        id !== this.#options.self.id && this.#reaches(id) && !isStopping(this.#reports.get(id)?.report),
     );
   }
 
@@ -149,6 +150,28 @@ export class Health {
       return hasEffect(this.#conditionIn(report), "losesRenewals");
     };
     return this.#driver.core.membership.members.map(({ id }) => id).filter(isTroubled);
+  }
+
+  /** On the leader: the members at which a client may have to wait when it connects or registers again. */
+  get overloadedMembers(): readonly NodeId[] {
+    const isOverloaded = (id: NodeId): boolean => {
+      const report = this.latestReportOf(id);
+      if (report === null) return this.#isTooSlowToReport(id);
+      // Closed ports keep no client waiting.
+      return hasEffect(this.#conditionIn(report), "delaysReturns") && !isStopping(report);
+    };
+    return this.#driver.core.membership.members.map(({ id }) => id).filter(isOverloaded);
+  }
+
+  /** Unlike a frozen member, it still responds to Raft, whose messages have no timeout. */
+  #isTooSlowToReport(id: NodeId): boolean {
+    const sinceMs = this.#unreportedSinceMs.get(id);
+    if (sinceMs === undefined) return false;
+    const { ports, settings } = this.#options;
+    const silentMs = this.#driver.core.status.peers.find((peer) => peer.id === id)?.lastContactMs ?? Infinity;
+    return (
+      silentMs < Math.min(ports.clock.monotonicMs() - sinceMs, validIntervals * settings.reportIntervalMs)
+    );
   }
 
   /** A member of 1.4.0 sends only some of its figures. */
@@ -206,8 +229,14 @@ export class Health {
       this.#asked.delete(id);
       if (outcome.kind === "response" && outcome.response.kind === "report")
         this.#received(id, outcome.response.report);
-      else this.#selfCheck.asked(id, null);
+      else this.#missed(id);
     });
+  }
+
+  #missed(id: NodeId): void {
+    this.#selfCheck.asked(id, null);
+    if (!this.#reaches(id)) this.#unreportedSinceMs.delete(id);
+    else this.#unreportedSinceMs.getOrInsert(id, this.#options.ports.clock.monotonicMs());
   }
 
   /** Between the regular reports. The other judges count reports, so they get only a member's first one from here. */
@@ -227,6 +256,7 @@ export class Health {
 
   #received(from: NodeId, report: MemberReport): void {
     this.#reports.set(from, { report, atMs: this.#options.ports.clock.monotonicMs() });
+    this.#unreportedSinceMs.delete(from);
     this.#selfCheck.asked(from, report);
     this.#weaknesses.received(from, report);
     if (report.memory !== undefined) this.#capacity.received(from, report.memory);
@@ -281,4 +311,8 @@ export class Health {
       return [{ id, fitness }];
     });
   }
+}
+
+function isStopping(report: MemberReport | undefined): boolean {
+  return report?.weaknesses?.some(({ cause }) => cause === "stopping") === true;
 }
