@@ -1,7 +1,7 @@
 /**
- * Notices that new connections queue up, in the kernel or for their handshakes. Node accepts one from each listening socket in a turn of its event
- * loop. So when turns are long, a client that must connect again can wait for longer than its lease. Nothing else shows
- * that, because the clients that are connected still get quick responses.
+ * Measures how long new connections wait, in the kernel or for their handshakes. Node accepts one from each listening
+ * socket in a turn of its event loop. So when turns are long, a client that must connect again can wait for longer than
+ * its lease. Nothing else shows that, because the clients that are connected still get quick responses.
  *
  * Node cannot read the length of a queue. But a socket that has a new connection in every turn has never been empty.
  */
@@ -41,7 +41,7 @@ export class AcceptQueues {
     this.#ofThisTurn.add(listener);
   }
 
-  /** No connection waits in the kernel for longer than a lap. So the wait stays short at a socket that is never empty, but quick. */
+  /** In the kernel, no connection waits for longer than a lap. So a quick socket has a short wait, even if never empty. */
   get connectionWaitMs(): number {
     const lapsMs = this.#streaks
       .values()

@@ -96,7 +96,10 @@ export class LostTime {
   }
 }
 
-/** An outage stops the cluster time, so it adds nothing. Its span may still be long, because 1.1.0 joins the outages of a minute. */
+/**
+ * An outage stops the cluster time, so it adds nothing. Its span may still be long, because 1.1.0 joins the outages of a
+ * minute.
+ */
 function slowBetween(spans: readonly TroubleSpan[], from: number, to: number): number {
   let lostMs = 0;
   for (const { cause, since, lastAt } of spans)

@@ -1,4 +1,4 @@
-/** Notices when Rollcall itself could not take renewals: it had no leader, it was slow, or one member failed or was overloaded. */
+/** Notices when Rollcall itself could not take renewals: it had no leader, was slow, or a member was in trouble. */
 
 import { isIn, thresholdOf } from "../../../api/diagnosis/condition.ts";
 import type { TroubleSpan } from "../../../state/registry/data/holds.ts";
