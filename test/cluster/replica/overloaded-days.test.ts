@@ -56,14 +56,18 @@ property("no provider that keeps trying expires while members are overloaded aft
   fleet.passUntilTheDeadHaveLeft();
 });
 
-property("the dead leave on time while all members are short of CPU, but take renewals", (seed) => {
+property("the dead leave on time while all members are short of CPU, also after a short stall", (seed) => {
   const fleet = new Fleet(seed, machines, [kinds.etcd, kinds.zookeeper, kinds.nacos]);
   for (const { process } of fleet.world.members()) process!.slowDown(120);
   fleet.pass(20_000);
   if (!fleet.leader.replica!.condition.includes("short_of_cpu")) throw new Error("the leader has enough CPU");
-  // A renewal and an expiry each take several turns.
-  fleet.lateMsMax = 2_000;
+  // The last renewal and the expiry take up to 3 s in such turns. The stall is given back, with the commits that it delays.
+  fleet.lateMsMax = 3_000 + 3_500;
   fleet.random.pick(fleet.providers).die({ closes: false });
+  fleet.pass(2_000);
+  for (const { diskQueue } of fleet.world.members()) diskQueue.isHung = true;
+  fleet.pass(1_800);
+  for (const { diskQueue } of fleet.world.members()) diskQueue.heal();
   fleet.passUntilTheDeadHaveLeft();
 });
 

@@ -67,7 +67,7 @@ export class LostTime {
   delayOf(wait: Wait, isConnection: boolean): Delay {
     const { heardAt, dueAt, ttlMs } = wait;
     const failures = this.#ofMembers.filter((span) => isDuring(span, wait) && mayHaveUsed(span, wait));
-    const isHit = failures.length > 0 || this.#ofCluster.some((span) => span.lastAt >= heardAt);
+    const isHit = failures.length > 0 || this.#ofCluster.some((span) => mayHaveGivenUp(span, wait));
     const spans = isHit ? this.#withOverloads : this.#ofCluster;
     const lostMs = slowBetween(spans, heardAt, Infinity);
     let latest: Delay = { cause: "slow", member: null, until: dueAt + lostMs };
@@ -110,6 +110,12 @@ function slowBetween(spans: readonly TroubleSpan[], from: number, to: number): n
 /** A TTL check has no time for a second attempt, and a balancer sends each heartbeat to another member. */
 function mayHaveUsed({ member, since }: TroubleSpan, wait: Wait): boolean {
   return member === wait.member || (wait.kind === "heartbeat" && wait.heardAt < since + balancerMs);
+}
+
+/** A client waits through a short spell of slowness. etcd's gives up when two thirds of its TTL pass without a response. */
+function mayHaveGivenUp({ cause, since, lastAt }: TroubleSpan, { heardAt, ttlMs }: Wait): boolean {
+  const patienceMs = ttlMs === 0 ? longTroubleMs : Math.min(ttlMs / 2, longTroubleMs);
+  return lastAt >= heardAt && (cause === "outage" || lastAt - since >= patienceMs);
 }
 
 function isDuring({ since, lastAt }: TroubleSpan, { heardAt, dueAt }: Wait): boolean {
