@@ -34,10 +34,10 @@ export const successionTickMs = 250;
 /** How long to wait for responses, milliseconds. Members that are down must not delay an ordinary start. */
 const responseMs = { atStart: 500, whileRunning: 2_000, whileUnused: 5_000 } as const;
 
-/** Between two rounds of questions, and between two writes of the last contact, milliseconds. */
+/** Between two polls of the others, and between two writes of the last contact, milliseconds. */
 const intervalMs = { inTrouble: 1_000, otherwise: 10_000 } as const;
 
-/** A member counts as working for this long after its last contact. That covers an election and a round of questions. */
+/** A member counts as working for this long after its last contact. That covers an election and a poll. */
 const workingMs = 5_000;
 
 type Network = Pick<HttpPeerNetwork, "bootstrap" | "connection">;
@@ -58,7 +58,7 @@ export class Succession {
   #isSaving = false;
   #hasRivals = false;
   #hasLatePeers = false;
-  /** Why the last round could not talk to a member of an older release; null if it met none. */
+  /** Why the last poll could not talk to a member of an older release; null if it met none. */
   #tooOld: string | null = null;
   #askedMs = -Infinity;
   #peers: readonly Peer[] = [];
@@ -107,10 +107,10 @@ export class Succession {
   async start(isNew: boolean): Promise<void> {
     if (this.#whyReplaced !== null) return;
     if (isNew) return this.#begin();
-    while ((await this.#round(this.#isUnused ? responseMs.whileUnused : responseMs.atStart)) === "askAgain")
+    while ((await this.#poll(this.#isUnused ? responseMs.whileUnused : responseMs.atStart)) === "askAgain")
       await sleep(successionTickMs);
     if (this.#whyReplaced === null && this.#mayHaveMissedSuccessor())
-      await this.#round(responseMs.whileRunning);
+      await this.#poll(responseMs.whileRunning);
     if (this.#whyReplaced !== null) return;
     if (this.#tooOld !== null) throw new StartError(`The member ${this.#tooOld}.`);
     this.#mustBeListedCluster();
@@ -128,7 +128,7 @@ export class Succession {
       performance.now() - this.#askedMs >= (hasLeader ? intervalMs.otherwise : intervalMs.inTrouble);
     const contactMs = performance.now() - staleMs;
     if (!isPeerMissing) this.#peers = [];
-    else if (isDue || isResuming) await this.#round(responseMs.whileRunning);
+    else if (isDue || isResuming) await this.#poll(responseMs.whileRunning);
     if (!hasLeader || this.#whyReplaced !== null) return;
     this.#hasWorked = true;
     this.#contactMs = contactMs;
@@ -183,7 +183,7 @@ export class Succession {
     );
   }
 
-  async #round(waitMs: number): Promise<Judgement["kind"]> {
+  async #poll(waitMs: number): Promise<Judgement["kind"]> {
     // Before the questions, so that the wait for a silent peer does not count as time without a leader.
     const own = this.#own();
     const { membership } = this.#member.status;

@@ -18,9 +18,9 @@ export const controlsMax = 64;
 /** The report of a dead target may wait for this long. */
 export const controlTimeoutMsMax = 2_000;
 
-/** The least time between two rounds. A report may wait for this, first at one voter and then at the others. */
-const roundGapMs = 150;
-/** A round that finds this member cut off also answers for the reports of this much time after it. */
+/** The least time between two samples. A report may wait for this, first at one voter and then at the others. */
+const sampleGapMs = 150;
+/** A sample that finds this member cut off also answers for the reports of this much time after it. */
 const cutOffLastsMs = 5_000;
 const writeOptions = { timeoutMs: 5_000, idempotencyKey: null, by: null };
 
@@ -33,7 +33,7 @@ interface Parts {
   readonly member: RegistryMember;
   readonly clock: Clock;
   readonly schedule: Schedule;
-  /** The most probes in one round. */
+  /** The most probes in one sample. */
   readonly size: number;
   readonly probe: (planned: Planned) => Control;
 }
@@ -44,16 +44,16 @@ interface Finding {
   readonly untilMs: number;
 }
 
-/** All times are monotonic milliseconds. One round runs at a time, and the namespaces take turns. */
+/** All times are monotonic milliseconds. One sample runs at a time, and the namespaces take turns. */
 export class Controls {
   readonly #parts: Parts;
-  /** Null between rounds. */
+  /** Null between samples. */
   #open: readonly Control[] | null = null;
   #beganAtMs = -Infinity;
   #voters: readonly string[] = [];
   /** By namespace, the oldest first. */
   readonly #findings = new Map<string, Finding>();
-  /** The namespaces that wait for a round, with the time at which the last silent probe began. */
+  /** The namespaces that wait for a sample, with the time at which the last silent probe began. */
   readonly #wanted = new Map<string, number>();
 
   constructor(parts: Parts) {
@@ -74,7 +74,7 @@ export class Controls {
   }
 
   /**
-   * Whether the silence of a probe that began at this time may be reported now. If not, a round finds out, and the caller
+   * Whether the silence of a probe that began at this time may be reported now. If not, a sample finds out, and the caller
    * asks again in the next tick.
    */
   mayReport({ namespace }: Instance, beganAtMs: number): boolean {
@@ -106,10 +106,10 @@ export class Controls {
     return beganAtMs <= (this.#findings.get(namespace)?.untilMs ?? -Infinity);
   }
 
-  /** A round ends as soon as its open probes cannot change the result. So dead targets do not delay it. */
+  /** A sample ends as soon as its open probes cannot change the result. So dead targets do not delay it. */
   #beginRound(): void {
     const beganAtMs = this.#parts.clock.monotonicMs();
-    if (this.#open !== null || beganAtMs - this.#beganAtMs < roundGapMs) return;
+    if (this.#open !== null || beganAtMs - this.#beganAtMs < sampleGapMs) return;
     for (const [name, silentAtMs] of this.#wanted)
       if (this.#isAnswered(name, silentAtMs)) this.#wanted.delete(name);
     const [namespace] = this.#wanted.keys();
@@ -142,7 +142,7 @@ export class Controls {
     this.#findings.set(namespace, finding);
   }
 
-  /** The note must be in the log before the reports. If it fails, they wait for the next round. */
+  /** The note must be in the log before the reports. If it fails, they wait for the next sample. */
   async #note(namespace: string): Promise<void> {
     const { member, clock } = this.#parts;
     const trouble = { kind: "noteTrouble", cause: "probes", member: member.id } as const;

@@ -124,7 +124,7 @@ export class PeerProbes {
   }
 
   /**
-   * By the wall clock, so that a member makes and accepts all handshakes of a round together. With five idle members, that
+   * By the wall clock, so that a member makes and accepts all its handshakes together. With five idle members, that
    * takes about a quarter less CPU than scattered probes. A wrong clock never makes the pause longer.
    */
   #untilNextRoundMs(): number {
