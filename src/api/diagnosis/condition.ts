@@ -129,6 +129,13 @@ export const conditionTable = {
     when: "A write to its disk takes # (`--disk-slow-ms`)",
     effect: "It transfers leadership to a member whose disk is four times faster",
   },
+  // The event loop times the writes, so its lag can also cause this state.
+  lagging_disk: {
+    figure: "writeMs",
+    threshold: 500,
+    when: "A write to its disk takes #, including the event-loop lag",
+    effect: "`doctor` reports the disk, or the CPU if the lag explains the time",
+  },
   // Shorter than the default timeout of a write, so that the next leader can still commit that write.
   hanging_disk: {
     figure: "writeMs",

@@ -6,9 +6,6 @@ import type { ClusterMember, Json } from "../types.ts";
 import { isIn } from "./condition.ts";
 import { verdict, type Code, type Verdict } from "./verdict.ts";
 
-/** A write that takes longer is worth a finding. */
-const slowMs = 500;
-
 /** A write takes about four turns of the event loop, and may wait for the write before it. */
 const turnsPerWrite = 8;
 
@@ -26,7 +23,8 @@ export const moreCpu =
 /** What a member measures of itself. */
 export function onSpeed({ id, diskWriteMs, eventLoopLagMs }: ClusterMember): readonly Verdict[] {
   const [writeMs, lagMs] = [diskWriteMs ?? 0, eventLoopLagMs ?? 0];
-  const isDiskSlow = writeMs >= slowMs && !isExplainedByLag(writeMs, lagMs);
+  const areWritesSlow = isIn("lagging_disk", { writeMs });
+  const isDiskSlow = areWritesSlow && !isExplainedByLag(writeMs, lagMs);
   const verdicts: Verdict[] = [];
   if (isDiskSlow)
     verdicts.push(
@@ -37,7 +35,7 @@ export function onSpeed({ id, diskWriteMs, eventLoopLagMs }: ClusterMember): rea
         advice: fasterDisk,
       }),
     );
-  if (isIn("lagging", { lagMs }) || (writeMs >= slowMs && !isDiskSlow))
+  if (isIn("lagging", { lagMs }) || (areWritesSlow && !isDiskSlow))
     verdicts.push(
       verdict("member_slow", {
         member: id,

@@ -3,6 +3,7 @@
 
 import type { Cluster, ClusterMember } from "../../../src/api/types.ts";
 import { problemsOf, type View, type Survey } from "../../../src/api/diagnosis/cluster.ts";
+import { thresholdOf } from "../../../src/api/diagnosis/condition.ts";
 import { stateChecks } from "../../../src/api/diagnosis/states.ts";
 import { expect, test } from "vitest";
 
@@ -255,6 +256,8 @@ test("closing the peer ports is called safe only when every member has reached e
 });
 
 test.each([
+  [thresholdOf("lagging_disk") - 1, 0, []],
+  [thresholdOf("lagging_disk"), 0, ["The disk of n1 takes 500ms for a write."]],
   [2_500, 0, ["The disk of n1 takes 3s for a write."]],
   [1_022, 463, ["n1 is short of CPU: it has an event-loop lag of 463ms."]],
   [
