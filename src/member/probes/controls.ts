@@ -80,7 +80,7 @@ export class Controls {
   mayReport({ namespace }: Instance, beganAtMs: number): boolean {
     if (!this.#mayHold || this.#isAnswered(namespace, beganAtMs)) return true;
     this.#wanted.set(namespace, Math.max(beganAtMs, this.#wanted.get(namespace) ?? -Infinity));
-    this.#beginRound();
+    this.#beginSample();
     return this.#isAnswered(namespace, beganAtMs);
   }
 
@@ -107,7 +107,7 @@ export class Controls {
   }
 
   /** A sample ends as soon as its open probes cannot change the result. So dead targets do not delay it. */
-  #beginRound(): void {
+  #beginSample(): void {
     const beganAtMs = this.#parts.clock.monotonicMs();
     if (this.#open !== null || beganAtMs - this.#beganAtMs < sampleGapMs) return;
     for (const [name, silentAtMs] of this.#wanted)

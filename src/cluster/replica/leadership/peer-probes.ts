@@ -127,7 +127,7 @@ export class PeerProbes {
    * By the wall clock, so that a member makes and accepts all its handshakes together. With five idle members, that
    * takes about a quarter less CPU than scattered probes. A wrong clock never makes the pause longer.
    */
-  #untilNextRoundMs(): number {
+  #untilNextProbeMs(): number {
     const { ports, settings } = this.#options;
     const everyMs = settings.probeEveryReports * settings.reportIntervalMs;
     return everyMs - (ports.clock.wallMs() % everyMs);
@@ -144,7 +144,7 @@ export class PeerProbes {
       probing.isUnderWay = false;
       probing.endedAtMs = ports.clock.monotonicMs();
       const pauseMs =
-        failure === null ? this.#untilNextRoundMs() : retryIntervals * settings.reportIntervalMs;
+        failure === null ? this.#untilNextProbeMs() : retryIntervals * settings.reportIntervalMs;
       probing.dueAtMs = Math.min(probing.dueAtMs, probing.endedAtMs + pauseMs);
     });
   }
