@@ -63,9 +63,14 @@ export class JuteReader {
 /** A frame begins with its length. */
 const lengthBytes = 4;
 
+/** A field of this size is sent from where it is. Copies of a list of 50,000 children cost 5 ms, mostly as garbage. */
+export const uncopiedBytesMin = 64 * 1024;
+
 export class JuteWriter {
   #bytes = Buffer.allocUnsafe(128);
   #end = lengthBytes;
+  /** What comes before `#bytes`. Only a large field makes such parts. */
+  readonly #parts: Uint8Array[] = [];
 
   /** Returns the position of the new bytes. It may replace `#bytes`. */
   #grow(length: number): number {
@@ -79,8 +84,13 @@ export class JuteWriter {
     return start;
   }
 
-  /** Fields that are encoded already. */
+  /** Fields that are encoded already. They must not change afterwards. */
   raw(value: Uint8Array): this {
+    if (value.length >= uncopiedBytesMin) {
+      this.#parts.push(this.#bytes.subarray(0, this.#end), value);
+      [this.#bytes, this.#end] = [Buffer.allocUnsafe(128), 0];
+      return this;
+    }
     const start = this.#grow(value.length);
     this.#bytes.set(value, start);
     return this;
@@ -132,16 +142,26 @@ export class JuteWriter {
   }
 
   append(other: JuteWriter): this {
-    return this.raw(other.bytes());
+    for (const [i, part] of other.frameParts().entries())
+      this.raw(i === 0 ? part.subarray(lengthBytes) : part);
+    return this;
   }
 
   bytes(): Buffer {
-    return this.#bytes.subarray(lengthBytes, this.#end);
+    return this.frame().subarray(lengthBytes);
   }
 
   /** With the length before it, as it is sent. */
   frame(): Buffer {
-    this.#bytes.writeInt32BE(this.#end - lengthBytes);
-    return this.#bytes.subarray(0, this.#end);
+    const parts = this.frameParts();
+    return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts);
+  }
+
+  /** `frame`, without a copy of its large fields. */
+  frameParts(): readonly Uint8Array[] {
+    const parts = [...this.#parts, this.#bytes.subarray(0, this.#end)];
+    const length = parts.reduce((sum, part) => sum + part.length, 0);
+    (parts[0] as Buffer).writeInt32BE(length - lengthBytes);
+    return parts;
   }
 }

@@ -31,7 +31,7 @@ export class Output {
       socket.cork();
       process.nextTick(uncork, socket);
     }
-    socket.write(message.frame());
+    for (const part of message.frameParts()) socket.write(part);
     this.#count();
   }
 
