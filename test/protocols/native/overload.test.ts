@@ -3,6 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import { PassThrough } from "node:stream";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { largeBodyBytes } from "../../../src/serving/listeners/http/body.ts";
 import { policyOf } from "../../../src/serving/listeners/http/app.ts";
 import {
   Admission,
@@ -284,6 +285,17 @@ test("a long wait of lists and watches gets lists refused, and a long wait of re
   };
   expect(Math.max(...levelsWhile("listWaitMs"))).toBeCloseTo(allListsRefusedFrom, 1);
   expect(Math.max(...levelsWhile("waitMs"))).toBe(pressureMax);
+});
+
+test.for([
+  [largeBodyBytes, 1],
+  [largeBodyBytes - 1, 0],
+] as const)("renewals in a body of %i bytes wait for %i turns", async ([bytes, turns]) => {
+  const { core, url } = await serve();
+  const resume = vi.spyOn(core.overload.turns, "resume");
+  const body = JSON.stringify({ renewals: [{ service: "web", id: "a", incarnation: 1 }] }).padEnd(bytes);
+  expect((await fetch(`${url}/v1/renewals`, { method: "POST", body })).status).toBe(200);
+  expect(resume.mock.calls.filter(([priority]) => priority !== "high")).toHaveLength(turns);
 });
 
 test("the wait of the next request counts from its arrival", () => {

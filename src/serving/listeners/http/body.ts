@@ -159,7 +159,22 @@ function tooLarge(request: IncomingMessage, bytesMax: number): RollcallError {
   );
 }
 
-function receive(
+/** The work for a body of this size takes about a millisecond. */
+export const largeBodyBytes = 16 * 1024;
+
+/**
+ * A large body is complete long after its request has had its turn, so it takes another one, whatever its priority.
+ * Without that, 64 batches of 1,000 instances hold the event loop for 0.8 s.
+ */
+async function receive(exchange: Exchange, options: BytesOptions): Promise<Buffer> {
+  const bytes = await receiveBytes(exchange, options);
+  if (bytes.length < largeBodyBytes) return bytes;
+  await exchange.server.core.overload.turns.resume("registration");
+  if (exchange.response.destroyed) throw clientGone();
+  return bytes;
+}
+
+function receiveBytes(
   { request, response }: Exchange,
   { bytesMax, timeoutMs, memory }: BytesOptions,
 ): Promise<Buffer> {
