@@ -5,6 +5,8 @@ import { expect, test } from "vitest";
 import { flagOf, optionNames, options } from "../../src/base/config/options.ts";
 import { sendersMax } from "../../src/cluster/replica/writes/received-batches.ts";
 import { readLimits } from "../../src/protocols/common/read-budget.ts";
+import { keptMs as changedNamesMs } from "../../src/protocols/etcd/changed-names.ts";
+import { keptMs as pastEventsMs } from "../../src/protocols/native/watch/past-events.ts";
 import { bodyCounts } from "../../src/protocols/consul/translation/definition-fields.ts";
 import { uncountedBytes } from "../../src/protocols/zookeeper/output.ts";
 import { keyspaceLimits as keys } from "../../src/state/keyspace/limits.ts";
@@ -201,6 +203,16 @@ const local = [
     "Changes that wait for delivery to watches",
     "the same as for the changes from which a watch resumes: see [Retention](#retention)",
     "serving/follow/cursor.ts",
+  ],
+  [
+    "Names of changed keys, for etcd watches that resume",
+    `the names in the changes for watches: see [Retention](#retention). They go ${time(changedNamesMs)} after the last such watch`,
+    "protocols/etcd/changed-names.ts",
+  ],
+  [
+    "Past events by service, for watches of the HTTP API that resume",
+    `the changes for watches: see [Retention](#retention). They go after ${time(pastEventsMs)}`,
+    "protocols/native/watch/past-events.ts",
   ],
   [
     "The response cache for lists, snapshots for watches, and reads of keys",

@@ -18,7 +18,8 @@ const harmless: readonly { readonly after: number; readonly literal: string }[] 
   { after: 9, literal: "providers = 100" },
   // The share of fresh deadlines in a part is in a variable with another name. Only the leader reads it.
   { after: 10, literal: "inTurn = 2" },
-  // The names of configurations are decoded by the same function as those of nodes.
+  // The names of configurations, and the names in the audit trail, are decoded by the same function as those of nodes.
+  { after: 10, literal: "latin1" },
   { after: 10, literal: "latin1" },
   // They were in commands that a member submitted, and in no rule that applies one.
   ...["modRevision", "=", "keysPerWrite = 100"].map((literal) => ({ after: 10, literal })),

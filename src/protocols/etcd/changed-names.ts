@@ -18,7 +18,7 @@ import { shownService } from "../common/keys/consumer-keys.ts";
 export const revisionsPerSpan = 256;
 
 /** The names of deleted keys take memory, so all spans go after this time without a question. */
-const keptMs = 60_000;
+export const keptMs = 60_000;
 
 /** What some consecutive revisions have changed. */
 interface Span {

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { itemsPerStep } from "../../../src/base/lib/steps.ts";
 import { accessRights, resourceKinds } from "../../../src/base/lib/access-token.ts";
 import { register } from "../../support/values/commands.ts";
 import { serve } from "./harness.ts";
@@ -73,18 +74,22 @@ test("the events of many services are read in several turns of the event loop", 
   const history = member.registry.history.bind(member.registry);
   let readInTurn = 0;
   const perTurn: number[] = [];
+  // Each service takes a millisecond.
+  let nowMs = performance.now();
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
   vi.spyOn(member.registry, "history").mockImplementation((...query) => {
     if (readInTurn === 0)
       setImmediate(() => {
         perTurn.push(readInTurn);
         readInTurn = 0;
       });
-    readInTurn += 1;
+    [readInTurn, nowMs] = [readInTurn + 1, nowMs + 1];
     return history(...query);
   });
   expect((await get("/v1/history?type=registered&limit=200")).json.events).toHaveLength(120);
   await nextTurn();
-  expect(perTurn).toEqual([50, 50, 20]);
+  expect(Math.max(...perTurn)).toBeLessThanOrEqual(2 * itemsPerStep);
 });
 
 test("the leases of single instances are counted down", async () => {

@@ -17,7 +17,7 @@ import { isOpenEnded, matches, type WatchFilter } from "./filter.ts";
 export const fewEvents = 1_000;
 
 /** The index keeps events in memory that the state may have dropped, so it does not stay. */
-const keptMs = 10_000;
+export const keptMs = 10_000;
 
 interface Index {
   /** It has the events from the oldest that the state had, up to this revision. */
