@@ -57,7 +57,8 @@ export const conditionTable = {
     figure: "requestWaitMs",
     threshold: 1_000,
     when: "Requests wait # for earlier ones",
-    effect: "It refuses requests in the same order. If only lists and watches wait, it refuses no registration",
+    effect:
+      "It refuses requests in the same order. If only lists and watches wait, it refuses no registration",
     delaysReturns: true,
   },
   // After such a pause, a client may have given up and written elsewhere. Its old write would undo the new one.

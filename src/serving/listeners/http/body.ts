@@ -166,18 +166,14 @@ export const largeBodyBytes = 16 * 1024;
  * A large body is complete long after its request has had its turn, so it takes another one, whatever its priority.
  * Without that, 64 batches of 1,000 instances hold the event loop for 0.8 s.
  */
-async function receive(exchange: Exchange, options: BytesOptions): Promise<Buffer> {
-  const bytes = await receiveBytes(exchange, options);
-  if (bytes.length < largeBodyBytes) return bytes;
-  await exchange.server.core.overload.turns.resume("registration");
-  if (exchange.response.destroyed) throw clientGone();
+async function inAnotherTurn({ server, response }: Exchange, bytes: Buffer): Promise<Buffer> {
+  await server.core.overload.turns.resume("registration");
+  if (response.destroyed) throw clientGone();
   return bytes;
 }
 
-function receiveBytes(
-  { request, response }: Exchange,
-  { bytesMax, timeoutMs, memory }: BytesOptions,
-): Promise<Buffer> {
+function receive(exchange: Exchange, { bytesMax, timeoutMs, memory }: BytesOptions): Promise<Buffer> {
+  const { request, response } = exchange;
   return new Promise((resolve, reject) => {
     const tracked = memory.track(response, () => {
       reject(tooManyBodies(memory));
@@ -187,7 +183,7 @@ function receiveBytes(
       switch (failure) {
         case null:
           tracked.complete();
-          return resolve(bytes);
+          return resolve(bytes.length < largeBodyBytes ? bytes : inAnotherTurn(exchange, bytes));
         case "tooLarge":
           return reject(tooLarge(request, bytesMax));
         case "timeout":
