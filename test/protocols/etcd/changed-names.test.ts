@@ -1,7 +1,7 @@
 // Which old events a resumed watch skips.
 
 import { expect, onTestFinished, test } from "vitest";
-import { ChangedNames, revisionsPerSpan } from "../../../src/protocols/etcd/changed-names.ts";
+import { ChangedNames, revisionsMin, revisionsPerSpan } from "../../../src/protocols/etcd/changed-names.ts";
 import { selectKeys } from "../../../src/protocols/common/keys/key-selection.ts";
 import type { Caller } from "../../../src/serving/contract.ts";
 import { prefixRange, type KeyRange } from "../../../src/state/keyspace/model.ts";
@@ -18,13 +18,24 @@ function writeOthers(harness: Harness, count: number): void {
   for (let i = 0; i < count; i += 1) harness.ok(transaction([put("etcd/busy", "")]));
 }
 
-test.for([1_000, 5_000])("a watch of quiet keys reads less than one span of %i events", async (count) => {
+test.for([1_000, 5_000])("a watch of quiet keys reads only a few of %i events", async (count) => {
   const harness = new Harness();
   writeOthers(harness, count);
   const names = namesOf(harness.registry);
   await names.catchUp(7);
-  expect(count - names.firstToRead(prefixRange("etcd/quiet/"), 7)).toBeLessThan(revisionsPerSpan);
+  expect(count - names.firstToRead(prefixRange("etcd/quiet/"), 7)).toBeLessThan(revisionsMin);
   expect(names.firstToRead({ name: "etcd/busy" }, 7)).toBe(7);
+});
+
+test("a consumer that has seen its service's last change skips the registrations of other services", async () => {
+  const harness = new Harness();
+  harness.ok(register("a", {}, "pay.rpc"));
+  const [range, from] = [prefixRange("etcd/pay.rpc/"), harness.registry.revision + 1];
+  for (let i = 0; i < 100; i += 1) harness.ok(register(`i${i}`, {}, "shop.rpc"));
+  const names = namesOf(harness.registry);
+  await names.catchUp(from);
+  expect(names.firstToRead(range, from)).toBe(harness.registry.revision + 1);
+  expect(names.firstToRead(range, from - 1)).toBe(from - 1);
 });
 
 test("no change that a watch sees is skipped, whether of a key, of a drain or of an instance", async () => {
@@ -57,14 +68,14 @@ test("no change that a watch sees is skipped, whether of a key, of a drain or of
   const events = registry.eventsSince(0)!;
   const ranges: KeyRange[] = [
     { name: "etcd/b" },
-    ...["etcd/a/", "etcd//rpcx", "etcd//rpcx_test/Arith/"].map(prefixRange),
+    ...["etcd/a/", "etcd//rpcx", "etcd//rpcx_test/", "etcd//rpcx_test/Arith/"].map(prefixRange),
   ];
   for (const range of ranges) {
     const selection = selectKeys(range);
     const seen = events.filter((event) => selection.changesIn(event, registry, events).length > 0);
     expect(seen.length).toBeGreaterThan(0);
     for (const { revision } of seen)
-      for (const from of [1, revision - revisionsPerSpan, revision])
+      for (const from of [1, revision - revisionsPerSpan, revision - 1, revision])
         expect(names.firstToRead(range, from)).toBeLessThanOrEqual(revision);
   }
 });
