@@ -253,8 +253,6 @@ export interface SubscriptionOptions {
   readonly kind?: "watch" | "presence";
   /** For clients that get the age of their data. They are sent away only if another member is known to be better off. */
   readonly staysWithoutLeader?: boolean;
-  /** A stream of renewals. It leaves a stopping member first, before the watches make the other members busy. */
-  readonly isUrgent?: boolean;
 }
 
 /** `closed`: the response is complete, or the client has gone. Otherwise the protocol ends its stream with `error`. */
@@ -287,6 +285,8 @@ export interface Subscription {
   waitInDrains(progress: TrackedStream): void;
   /** From now on the member may ask the client to connect again, so that clients spread out after a restart. */
   allowMove(move?: Move): void;
+  /** Its client has been sent the response to a renewal. So it now has a whole TTL to reach another member. */
+  renewed(): void;
   /**
    * When the grants of its token change, a subscription keeps its rights if none was taken away, and otherwise ends. With
    * this, `mayStay` decides instead, and a subscription that stays gets the new rights.

@@ -124,6 +124,7 @@ export async function keepAlive(call: GrpcCall, stream: KeepAlives): Promise<voi
         requests.waiting = 0;
         const response = await renew(call, id);
         for (let sent = 0; sent < count; sent += 1) stream.send(response);
+        call.stayOpen().renewed();
       }
     } catch (error) {
       stream.end(toEtcdError(error, call.headers));

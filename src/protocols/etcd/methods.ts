@@ -29,9 +29,7 @@ export const methods: ReadonlyMap<string, Method> = new Map<string, Method>([
   ["/etcdserverpb.Lease/LeaseRevoke", unary(policies.keep, of.leaseRevokeRequest, of.headerOnly, revoke)],
   [
     "/etcdserverpb.Lease/LeaseKeepAlive",
-    streaming(policies.keep, of.leaseKeepAliveRequest, of.leaseKeepAliveResponse, keepAlive, {
-      isUrgent: true,
-    }),
+    streaming(policies.keep, of.leaseKeepAliveRequest, of.leaseKeepAliveResponse, keepAlive),
   ],
   [
     "/etcdserverpb.Lease/LeaseTimeToLive",

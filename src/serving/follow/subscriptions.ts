@@ -21,6 +21,9 @@ import type { Tokens } from "../access/tokens.ts";
 /** One connection may be used with this many tokens. */
 const identitiesMax = 16;
 
+/** For this long after a renewal, its client has nearly all of its TTL left, milliseconds. */
+const justRenewedMs = 1_000;
+
 /** A token that a subscription is used with. */
 interface Bound {
   readonly identity: CallerIdentity;
@@ -32,6 +35,8 @@ class OpenSubscription implements Subscription, InBag {
   place = -1;
   /** Null unless it may be moved. */
   move: Move | null = null;
+  /** Null if it carries no renewals. */
+  renewedAtMs: number | null = null;
   readonly caller: Caller;
   readonly options: SubscriptionOptions;
   /** The token in whose share it counts: the first one that it was used with. */
@@ -74,6 +79,10 @@ class OpenSubscription implements Subscription, InBag {
 
   allowMove(move: Move = {}): void {
     this.move = move;
+  }
+
+  renewed(): void {
+    this.renewedAtMs = performance.now();
   }
 
   waitInDrains(progress: TrackedStream): void {
@@ -260,13 +269,17 @@ export class Subscriptions {
     return moved;
   }
 
-  /** Ends up to `count` subscriptions, because the member is about to stop. Returns how many are left. */
+  /**
+   * Ends up to `count` subscriptions, because the member is about to stop. Returns how many are left. A stream of renewals
+   * goes first just after a renewal, and last at other times, when its client has less time to move.
+   */
   endSome(count: number): number {
     const end = { cause: "stopping", error: stopping() } as const;
+    const sinceMs = performance.now() - justRenewedMs;
+    const rankOf = ({ renewedAtMs }: OpenSubscription): number =>
+      renewedAtMs === null ? 0 : renewedAtMs > sinceMs ? -1 : 1;
     const open = this.#all().filter(({ isOver }) => !isOver);
-    open.sort(
-      (left, right) => Number(right.options.isUrgent ?? false) - Number(left.options.isUrgent ?? false),
-    );
+    open.sort((left, right) => rankOf(left) - rankOf(right));
     for (const subscription of open.splice(0, count)) subscription.end(end);
     return open.length;
   }

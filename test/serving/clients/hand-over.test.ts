@@ -70,12 +70,54 @@ test("a member that has closed its ports reports a backlog, so that the leader h
   await advanceDuring(handedOver);
 });
 
-test("streams of renewals leave before watches", async () => {
+test("among watches, every stream of renewals leaves within a second of a renewal", async () => {
   const { core } = localCore();
-  const urgent = core.identify(aRequest(noOutput), policies.anyToken).subscribe({ isUrgent: true });
+  const [count, everyMs] = [1_000, 3_500];
+  const agesMs: number[] = [];
+  for (let i = 0; i < count; i += 1) {
+    const stream = core.identify(aRequest(noOutput), policies.anyToken).subscribe();
+    let renewedAtMs = 0;
+    const renew = (): void => {
+      renewedAtMs = performance.now();
+      stream.renewed();
+      if (!stream.isOver) setTimeout(renew, everyMs);
+    };
+    setTimeout(renew, (i * everyMs) / count);
+    stream.onEnd(() => agesMs.push(performance.now() - renewedAtMs));
+  }
+  const watchesMs = subscribe(core, count);
+  await vi.advanceTimersByTimeAsync(everyMs);
+  await Promise.all([core.handOver(5_000), vi.advanceTimersByTimeAsync(5_000)]);
+  expect([agesMs.length, watchesMs.length]).toEqual([count, count]);
+  expect(Math.max(...agesMs)).toBeLessThan(1_000);
+});
+
+test("a stream whose next renewal is far away leaves last, and in time", async () => {
+  const { core } = localCore();
+  const stream = core.identify(aRequest(noOutput), policies.anyToken).subscribe();
+  stream.renewed();
+  await vi.advanceTimersByTimeAsync(2_000);
+  const watchesMs = subscribe(core, 2 * atOnce);
+  let watchesBefore = 0;
+  stream.onEnd(() => (watchesBefore = watchesMs.length));
+  await Promise.all([core.handOver(5_000), vi.advanceTimersByTimeAsync(5_000)]);
+  expect(watchesBefore).toBe(2 * atOnce);
+});
+
+test("etcd's keep-alive stream leaves before the watches when it has just renewed", async () => {
+  const { core, server } = await serve();
+  const listen = { host: "127.0.0.1", port: 0 };
+  const client = new EtcdClient(
+    `http://127.0.0.1:${await server.openProtocol(listen, (shared) => etcdServer(shared, []))}`,
+  );
+  const { id } = await client.ask("leaseGrant", { ttl: 10 });
+  const renewals = client.keepAlive();
+  renewals.send({ id });
+  await renewals.next();
   subscribe(core, 2 * atOnce);
-  const handedOver = core.handOver(5_000);
-  expect(urgent.isOver).toBe(true);
+
+  const handedOver = server.handOver(5_000);
+  await expect(renewals.next()).rejects.toMatchObject({ code: 14 });
   await advanceDuring(handedOver);
 });
 

@@ -19,17 +19,12 @@ export function errorOf(protocol: GrpcProtocol, thrown: unknown, headers: Incomi
   return protocol.errorOf?.(thrown, headers) ?? toGrpcError(thrown);
 }
 
-export function openCall(
-  protocol: GrpcProtocol,
-  incoming: IncomingCall,
-  caller: Caller,
-  method: Method,
-): GrpcCall {
+export function openCall(protocol: GrpcProtocol, incoming: IncomingCall, caller: Caller): GrpcCall {
   const { headers, socket, bodyMs } = incoming;
   let subscription: Subscription | undefined;
   const stayOpen = (): Subscription => {
     if (subscription !== undefined) return subscription;
-    subscription = caller.subscribe(method.kind === "stream" ? method.subscription : {});
+    subscription = caller.subscribe();
     subscription.onEnd((end) => {
       if (end.cause === "closed") return;
       // First, or the client would open its next call on the same connection.

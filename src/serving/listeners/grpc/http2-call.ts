@@ -73,7 +73,7 @@ export class Http2Call implements IncomingCall, ServedRequest {
     shared.connections.requested(this.socket, this.output, policy.priority === "high");
     void shared.core.serve(this, policy, async (caller) => {
       if (method === undefined) throw new GrpcError("unimplemented", `unknown method ${path}`);
-      const call = openCall(protocol, this, caller, method);
+      const call = openCall(protocol, this, caller);
       if (method.kind === "unary") {
         const encoded = await this.#readRequest(policy.priority);
         const response = await method.handle(call, decode(method.request, encoded), encoded);

@@ -72,7 +72,7 @@ async function handle(
     // Its path and its status say the same.
     measureAs: () => {},
   };
-  const call = openCall(protocol, incoming, caller, method);
+  const call = openCall(protocol, incoming, caller);
   const body = await readText(exchange, { bytesMax: bodyBytesMax, ...bodyLimits });
   const texts = method.kind === "unary" ? [body] : jsonValuesIn(body);
   const messages = texts.map((text) => decode(method.request, text));

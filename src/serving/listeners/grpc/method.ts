@@ -3,7 +3,7 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
-import type { Caller, Subscription, SubscriptionOptions } from "../../contract.ts";
+import type { Caller, Subscription } from "../../contract.ts";
 import type { Policy } from "../../policy.ts";
 import type { GrpcError } from "./errors.ts";
 import type { Encoded, Frame } from "./framing.ts";
@@ -69,7 +69,6 @@ interface Unary<Request, Response> extends MethodBase<Request, Response> {
 
 interface Streaming<Request, Response> extends MethodBase<Request, Response> {
   readonly kind: "stream";
-  readonly subscription: SubscriptionOptions;
   handle(call: GrpcCall, stream: Stream<Request, Response>): Promise<void>;
 }
 
@@ -89,7 +88,6 @@ export function streaming<Request, Response>(
   request: Message<Request>,
   response: Message<Response>,
   handle: Streaming<Request, Response>["handle"],
-  subscription: SubscriptionOptions = {},
 ): Method {
-  return { kind: "stream", policy, request, response, handle, subscription } as Method;
+  return { kind: "stream", policy, request, response, handle } as Method;
 }
