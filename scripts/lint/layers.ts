@@ -18,6 +18,7 @@ const consoleImports = ["client", ...apiWithoutSchemas, "base/lib"];
 const consolePackages = [
   "preact",
   "preact/hooks",
+  "@tanstack/preact-query",
   "diff",
   "virtual:manual",
   "@codemirror/commands",

@@ -1,6 +1,7 @@
 /** Requests to the member that serves this page. The page sends none to other servers. */
 
 import { consoleHeader } from "../base/lib/anonymous.ts";
+import { faultInWords, type FieldFault } from "./field-faults.ts";
 
 /**
  * The address of the member as this browser reaches it, without a slash at its end. A proxy may serve it below a path.
@@ -8,15 +9,26 @@ import { consoleHeader } from "../base/lib/anonymous.ts";
  */
 export const memberUrl = (document.querySelector("script")?.src ?? "").replace(/\/console\/[^/]*$/, "");
 
+interface Problem {
+  readonly code?: string;
+  readonly subcode?: string;
+  readonly detail?: string;
+  readonly outcome?: ApiError["outcome"];
+  readonly errors?: readonly FieldFault[];
+}
+
 /** An error that the API describes, or a member that does not respond (`status` 0). */
 export class ApiError extends Error {
   readonly status: number;
   readonly code: string;
   /** Whether a write may have taken effect. */
   readonly outcome: "none" | "not_applied" | "unknown";
+  readonly subcode: string | undefined;
 
-  constructor(status: number, problem: { code?: string; detail?: string; outcome?: ApiError["outcome"] }) {
-    super(problem.detail ?? `The member responded with status ${status}.`);
+  constructor(status: number, problem: Problem) {
+    const ofFields = problem.errors?.map(faultInWords).join(" ");
+    super(ofFields || (problem.detail ?? `The member responded with status ${status}.`));
+    this.subcode = problem.subcode;
     this.status = status;
     this.code = problem.code ?? "internal";
     this.outcome = problem.outcome ?? "unknown";
@@ -31,7 +43,12 @@ export function isTemporary(error: unknown): boolean {
 /** This tab only: closing it forgets the secret. */
 const tokenKey = "rollcall-token";
 
+/** No request waits longer, unless it has a signal of its own. */
+const responseMsMax = 60_000;
+
 export const token = {
+  /** Called when the member has refused the secret of this tab. */
+  onRefused: (_: ApiError): void => {},
   get: (): string | null => sessionStorage.getItem(tokenKey),
   set: (value: string): void => sessionStorage.setItem(tokenKey, value),
   clear: (): void => sessionStorage.removeItem(tokenKey),
@@ -44,12 +61,13 @@ export interface Request {
   readonly accept?: string;
   readonly signal?: AbortSignal;
   /** Shown instead of the token of this tab. Null: none. */
-  readonly secret?: string | null;
+  readonly secret?: string | null | undefined;
 }
 
 /** Resolves with every successful response. Rejects with an ApiError. */
 export async function send(path: string, request: Request = {}): Promise<Response> {
-  const { method = "GET", body, accept = "application/json", signal, secret = token.get() } = request;
+  const { method = "GET", body, accept = "application/json", secret = token.get() } = request;
+  const signal = request.signal ?? AbortSignal.timeout(responseMsMax);
   const headers = new Headers({ accept, [consoleHeader]: "1" });
   if (secret !== null) headers.set("authorization", `Bearer ${secret}`);
   if (body !== undefined) headers.set("content-type", body instanceof Blob ? body.type : "application/json");
@@ -59,18 +77,39 @@ export async function send(path: string, request: Request = {}): Promise<Respons
       method,
       headers,
       ...(body !== undefined && { body: body instanceof Blob ? body : JSON.stringify(body) }),
-      ...(signal !== undefined && { signal }),
+      signal,
       cache: "no-store",
       credentials: "omit",
     });
   } catch {
-    const detail = "The member does not answer. It may have received the request.";
-    throw new ApiError(0, { code: "no_answer", detail, outcome: method === "GET" ? "none" : "unknown" });
+    throw noAnswer(method);
   }
   if (response.ok) return response;
-  throw new ApiError(response.status, await response.json().catch(() => ({})));
+  const error = new ApiError(response.status, await response.json().catch(() => ({})));
+  const isWrongToken = error.code === "unauthenticated" || error.subcode === "too_many_wrong_tokens";
+  if (isWrongToken && secret !== null && secret === token.get()) token.onRefused(error);
+  throw error;
 }
 
+/** Rejects with an ApiError, also if the response breaks off. */
 export async function ask<Body>(path: string, request?: Request): Promise<Body> {
-  return (await (await send(path, request)).json()) as Body;
+  return (await askWithHeaders<Body>(path, request)).body;
+}
+
+export async function askWithHeaders<Body>(
+  path: string,
+  request?: Request,
+): Promise<{ readonly body: Body; readonly headers: Headers }> {
+  const response = await send(path, request);
+  const body = await response.json().catch(() => Promise.reject(noAnswer(request?.method)));
+  return { body: body as Body, headers: response.headers };
+}
+
+export function noAnswer(method: Request["method"] = "GET"): ApiError {
+  return method === "GET"
+    ? new ApiError(0, { code: "no_answer", detail: "The member does not answer.", outcome: "none" })
+    : new ApiError(0, {
+        code: "no_answer",
+        detail: "The member does not answer. It may have received the request.",
+      });
 }

@@ -1,17 +1,22 @@
 /** The state of the page, and when it is drawn. */
 
 import type { AccessRight, ResourceKind } from "../base/lib/access-token.ts";
+import { token, type ApiError } from "./api.ts";
 import { Live } from "./live.ts";
-import { isOfCluster, readRoute, writeRoute, type Route } from "./route.ts";
+import { Session, type Failure } from "./session.ts";
+import { isOfCluster, isOfServices, readRoute, writeRoute, type Route } from "./route.ts";
 import { endLogin, forgetSecret, loginSecret } from "./access/sign-in.ts";
-import { mayDiscard } from "./editor/unsaved.ts";
+import { hasEdit, mayDiscard } from "./editor/unsaved.ts";
 
 /** Changes of the registry are drawn at most this often, milliseconds. What the user does is drawn at once. */
 const drawEveryMs = 250;
 
 export class App {
   route: Route = readRoute(location.hash);
+  session: Session;
   live: Live;
+  /** Grows whenever the pages must forget what they have shown. */
+  generation = 0;
   /** The user has asked for the login page, although the member responds without a token. */
   isLoggingIn = false;
   /** Why a sign-in failed, or what became of the login. */
@@ -24,7 +29,9 @@ export class App {
 
   constructor(draw: (app: App) => void) {
     this.#draw = () => draw(this);
-    this.live = this.#connect();
+    this.session = this.#beginSession();
+    this.live = this.#follow(this.route.namespace);
+    token.onRefused = (error) => this.#refused(error);
     // The browser would scroll before the other view is drawn.
     history.scrollRestoration = "manual";
     history.replaceState("seen", "");
@@ -32,7 +39,7 @@ export class App {
       if (!mayDiscard()) return history.pushState("seen", "", oldURL);
       this.#scrolled.set(oldURL, scrollY);
       this.route = readRoute(location.hash);
-      if (!isOfCluster(this.route.page) && this.route.namespace !== this.live.namespace) this.reconnect();
+      if (!isOfCluster(this.route.page) && this.route.namespace !== this.live.namespace) this.#followAnew();
       this.draw();
       this.#begin();
     });
@@ -47,10 +54,18 @@ export class App {
     this.draw();
   }
 
-  /** Starts again, for another namespace or with another token. */
+  /** Forgets everything, and starts again with the secret that the tab has now. */
   reconnect(): void {
-    this.live.stop();
-    this.live = this.#connect();
+    this.session.stop();
+    this.session = this.#beginSession();
+    this.generation += 1;
+    this.#followAnew();
+  }
+
+  /** Of the sources that the present page shows. */
+  get failures(): readonly Failure[] {
+    const ofWatch = isOfServices(this.route.page) ? this.live.failure : null;
+    return [...(ofWatch === null ? [] : [ofWatch]), ...this.session.failures];
   }
 
   /** Shows the notice above every page. Null removes it. */
@@ -73,7 +88,7 @@ export class App {
 
   /** Whether the token has this right on some resource of the kind. */
   may(right: AccessRight, kind: ResourceKind = "services"): boolean {
-    return this.live.may(right, kind);
+    return this.session.may(right, kind);
   }
 
   draw(): void {
@@ -91,18 +106,41 @@ export class App {
     history.replaceState("seen", "");
   }
 
-  #connect(): Live {
-    return new Live(this.route.namespace, () => this.#changed());
+  #beginSession(): Session {
+    return new Session(
+      () => this.#drawSoon(),
+      () => this.#accessChanged(),
+    );
   }
 
-  #changed(): void {
-    if (this.live.failure?.error.code === "unauthenticated" && loginSecret() !== null) {
-      forgetSecret();
-      this.reconnect();
-      this.isLoggingIn = true;
-      this.notice = "Your login has expired or was ended. Sign in again.";
-    }
-    this.#drawSoon();
+  /** An open edit stays, because it is the user's own text. Everything around it is read again. */
+  #accessChanged(): void {
+    if (!hasEdit()) this.generation += 1;
+    this.#followAnew();
+    this.draw();
+  }
+
+  #follow(namespace: string): Live {
+    return new Live(this.session, namespace, () => this.#drawSoon());
+  }
+
+  /** A page of the cluster has no namespace, and leaves the last one as it is. */
+  #followAnew(): void {
+    this.live.stop();
+    this.live = this.#follow((isOfCluster(this.route.page) ? this.live : this.route).namespace);
+  }
+
+  /** The secret is not sent again: the member would soon refuse every wrong token from this address. */
+  #refused({ message }: ApiError): void {
+    const wasLogin = loginSecret() !== null;
+    forgetSecret();
+    this.reconnect();
+    this.isLoggingIn = true;
+    this.tell(
+      wasLogin
+        ? "Your login has expired or was ended. Sign in again."
+        : `Your token no longer works. ${message}`,
+    );
   }
 
   #drawSoon(): void {

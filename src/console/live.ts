@@ -1,37 +1,19 @@
-/**
- * Live data from the member: the watch of one namespace, and the state of the cluster.
- *
- * ```
- *   GET /v1/watch    ─▶ registry ─┐
- *   GET /v1/cluster  ─▶ cluster  ─┴▶ onChange ─▶ the page is drawn again
- * ```
- */
+/** Follows the watch of one namespace into `registry.ts`, and reconnects. It lasts as long as the rights of the page. */
 
-import type { Cluster, Json, RecentEvent, ServiceSettings } from "../api/types.ts";
+import type { Json, RecentEvent, ServiceSettings } from "../api/types.ts";
 import { servicePath, servicesPath } from "../client/cluster/paths.ts";
-import { parseGrants, type Grant } from "../base/lib/access-token.ts";
 import { backoffMs } from "../base/lib/backoff.ts";
-import { ApiError, ask, isTemporary, send } from "./api.ts";
+import { ApiError, ask, isTemporary, noAnswer, send } from "./api.ts";
 import { WatchedRegistry, type Departure } from "./registry.ts";
+import { patienceMs, silentMsMax, type Failure, type Session } from "./session.ts";
 
-/**
- * The member sends something at least every 2 s. After this much silence, milliseconds, the page takes it for gone.
- */
-const silentMsMax = 7_000;
-const clusterEveryMs = 2_000;
+const detailsEveryMs = 2_000;
 const readOnceMs = 30_000;
 const reconnectBounds = { firstMs: 300, maxMs: 3_000 };
 
-export type Access = Omit<Json<"caller">, "grants" | "rights"> & { readonly grants: readonly Grant[] };
-
-export interface RequestFailure {
-  /** Since when, by this browser's clock. */
-  readonly sinceMs: number;
-  readonly error: ApiError;
-}
-
 export class Live {
   readonly namespace: string;
+  readonly #session: Session;
   readonly #onChange: () => void;
   /** Services that seem to have been stopped just now. */
   readonly #emptied = new Set<string>();
@@ -40,49 +22,35 @@ export class Live {
   #completing = new AbortController();
   #clusterId = "";
   readonly registry: WatchedRegistry;
-  cluster: Cluster | null = null;
-  /** By member: its last contact that `cluster` has ever reported, by this browser's clock. */
-  readonly contacts = new Map<string, number>();
-  /** The rights of this page; null while unknown. */
-  access: Access | null = null;
-  /** How old the member's data may be, milliseconds. */
-  staleMs = 0;
-  /** Null while the member responds. */
-  failure: RequestFailure | null = null;
-  /** When something came from the member, by this browser's clock. */
-  heardMs = Date.now();
+  /** Why the member does not serve this namespace. The page does not ask again. */
+  refusal: ApiError | null = null;
+  /** Null while the watch delivers. The times are by this browser's clock. */
+  #broken: { readonly sinceMs: number; readonly error: ApiError } | null = null;
+  #heardMs: number | null = null;
 
-  constructor(namespace: string, onChange: () => void) {
+  constructor(session: Session, namespace: string, onChange: () => void) {
     this.namespace = namespace;
     this.registry = new WatchedRegistry(namespace);
+    this.#session = session;
     this.#onChange = onChange;
+    if (!session.mayReadIn(namespace)) return;
     void this.#watch();
-    void this.#followCluster();
+    void this.#followDetails();
+  }
+
+  /** Only the watch itself ends its failure. */
+  get failure(): Failure | null {
+    if (this.#broken === null || Date.now() - this.#broken.sinceMs < patienceMs) return null;
+    return { error: this.#broken.error, dataMs: this.#heardMs };
   }
 
   stop(): void {
     this.#end.abort();
   }
 
-  /** Resolves when the page knows everything up to this revision. */
+  /** Resolves when the page knows everything up to this revision, or says that its data is old. */
   async reached(revision: number): Promise<void> {
-    while (this.registry.revision < revision && !this.#isOver) await pause(30);
-  }
-
-  /** Whether the token has this right on some resource of the kind. */
-  may(right: Grant["right"], kind: Grant["on"]): boolean {
-    return this.access?.grants.some((grant) => grant.right === right && grant.on === kind) === true;
-  }
-
-  /** Whether the token may read some service of the namespace. */
-  mayReadIn(namespace: string): boolean {
-    return this.readableNamespaces.some((one) => one === null || one === namespace);
-  }
-
-  /** The namespace of each grant to read services. Null stands for all. */
-  get readableNamespaces(): readonly (string | null)[] {
-    const grants = this.access?.grants.filter(({ right, on }) => right === "read" && on === "services");
-    return grants?.map(({ namespace }) => namespace) ?? [];
+    while (this.registry.revision < revision && !this.#isOver && this.failure === null) await pause(30);
   }
 
   get #isOver(): boolean {
@@ -92,22 +60,33 @@ export class Live {
   async #watch(): Promise<void> {
     let failures = 0;
     while (!this.#isOver) {
-      await becomesVisible();
+      let error: unknown = null;
       try {
-        this.access ??= await whoAmI();
-        if (!this.mayReadIn(this.namespace)) return this.#onChange();
         await this.#readStream(() => (failures = 0));
-      } catch (error) {
-        this.#failed(error);
+      } catch (thrown) {
+        error = thrown;
       }
+      if (error instanceof ApiError && !isTemporary(error)) {
+        this.refusal = error;
+        // The rights may have changed. Then another `Live` takes over.
+        await this.#session.confirmAccess();
+        return this.#onChange();
+      }
+      await becomesVisible();
+      const sinceMs = this.#broken?.sinceMs ?? Date.now();
+      this.#broken = { sinceMs, error: error instanceof ApiError ? error : noAnswer() };
       failures += 1;
       await pause(backoffMs(failures, reconnectBounds));
+      // Under other grants, a watch that resumes would leave out services, or keep forbidden ones.
+      if (!this.#isOver) await this.#session.confirmAccess();
     }
   }
 
   async #readStream(onLine: () => void): Promise<void> {
+    await becomesVisible();
     const giveUp = new AbortController();
     const signal = AbortSignal.any([this.#end.signal, giveUp.signal]);
+    // The member sends something at least every 2 s.
     let timer = setTimeout(() => giveUp.abort(), silentMsMax);
     const onData = (): void => {
       clearTimeout(timer);
@@ -132,7 +111,7 @@ export class Live {
 
   /** The services that this page may see, as parameters of a query. */
   get place(): URLSearchParams {
-    const prefix = this.access?.servicePrefix ?? null;
+    const prefix = this.#session.access?.servicePrefix ?? null;
     return new URLSearchParams({ namespace: this.namespace, ...(prefix !== null && { prefix }) });
   }
 
@@ -143,8 +122,7 @@ export class Live {
 
   #received(event: Json<"watchEvent">): void {
     this.registry.apply(event, Date.now());
-    this.#heard();
-    if (event.type === "sync") this.staleMs = event.staleMs;
+    if (event.type !== "goaway") [this.#heardMs, this.#broken] = [Date.now(), null];
     if (event.type === "delete" && this.registry.services.get(event.service)?.isStopped === true)
       this.#emptied.add(event.service);
     if (event.type === "snapshot") void this.#complete();
@@ -179,7 +157,7 @@ export class Live {
 
   /** A watch reports a broken connection as a deregistration. Only the list of services tells them apart. */
   async #askWhyEmpty(): Promise<void> {
-    const signal = AbortSignal.timeout(clusterEveryMs);
+    const signal = AbortSignal.timeout(detailsEveryMs);
     for (const name of this.#emptied) {
       const query = new URLSearchParams({ prefix: name, limit: "1" });
       const {
@@ -194,7 +172,7 @@ export class Live {
 
   /** For the services that were empty at the snapshot, and have instances now. */
   async #askForSplits(): Promise<void> {
-    const signal = AbortSignal.timeout(clusterEveryMs);
+    const signal = AbortSignal.timeout(detailsEveryMs);
     for (const service of this.registry.services.values()) {
       if (service.trafficSplit !== null || service.instances.size === 0) continue;
       const path = `${servicePath(this.namespace, service.name)}/settings`;
@@ -204,36 +182,14 @@ export class Live {
     }
   }
 
-  async #followCluster(): Promise<void> {
+  /** A request that fails is repeated the next time. */
+  async #followDetails(): Promise<void> {
     while (!this.#isOver) {
-      // The members go on while a hidden tab does not ask.
-      if (document.hidden) this.contacts.clear();
+      await this.#askWhyEmpty().catch(() => {});
+      await this.#askForSplits().catch(() => {});
+      await pause(detailsEveryMs);
       await becomesVisible();
-      try {
-        this.cluster = await ask<Cluster>("/v1/cluster", { signal: AbortSignal.timeout(silentMsMax) });
-        for (const { id, lastContactMs } of this.cluster.members)
-          if (lastContactMs !== null) this.contacts.set(id, Date.now() - lastContactMs);
-        this.#heard();
-        await this.#askWhyEmpty().catch(() => {});
-        await this.#askForSplits().catch(() => {});
-      } catch (error) {
-        this.#failed(error);
-      }
-      this.#onChange();
-      await pause(clusterEveryMs);
     }
-  }
-
-  #heard(): void {
-    this.heardMs = Date.now();
-    this.failure = null;
-  }
-
-  #failed(error: unknown): void {
-    // When a stream breaks, the next request shows whether the member is still there.
-    if (this.#isOver || document.hidden || !(error instanceof ApiError)) return;
-    this.failure = { sinceMs: this.failure?.sinceMs ?? Date.now(), error };
-    this.#onChange();
   }
 }
 
@@ -271,11 +227,6 @@ async function addList(
     registry.addListed(page);
     next = page.next;
   }
-}
-
-async function whoAmI(): Promise<Access> {
-  const access = await ask<Json<"caller">>("/v1/whoami");
-  return { ...access, grants: parseGrants(access.grants) ?? [] };
 }
 
 function departureOf({ revision, at, type, service, id = "" }: RecentEvent): Departure {

@@ -40,6 +40,11 @@ export function isOfCluster(page: string): page is (typeof pagesOfCluster)[numbe
   return pagesOfCluster.some((one) => one === page);
 }
 
+/** Whether the page shows the services of its namespace. */
+export function isOfServices(page: Route["page"]): boolean {
+  return !isOfCluster(page) && page !== "configurations";
+}
+
 export function readRoute(fragment: string): Route {
   const [path = "", query = ""] = fragment.replace(/^#/, "").split("?");
   const [first = "", ...rest] = path.split("/").slice(1).map(decoded);

@@ -1,77 +1,66 @@
-/** A response of the API that one page needs. */
+/** A response of the API that a page needs. The cache in `session.ts` keeps its age and its failures. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
-import { ApiError, ask, isTemporary, type Request } from "./api.ts";
+import { useQuery } from "@tanstack/preact-query";
+import { useEffect, useRef } from "preact/hooks";
+import { ask, type ApiError } from "./api.ts";
+import { answerOf, type Answer } from "./session.ts";
 
 /** A busy service changes all the time. */
-const askEveryMs = 1_000;
+const versionEveryMs = 1_000;
 /** The path changes with each click on a folder, and with each key that is typed into a search. */
-const askOtherEveryMs = 200;
-const retryAfterMs = 3_000;
+const pathEveryMs = 200;
+const responseMsMax = 10_000;
 
-interface Asked<Body> {
-  /** The last response; null until there is one. */
+interface Options {
+  /** Asks again at this interval. */
+  readonly everyMs?: number;
+  /** Asks again when this has changed, at most once a second. */
+  readonly version?: number;
+  /** While the path changes, the response for the previous path stays. */
+  readonly keepsPrevious?: true;
+  /** Null: asks without the token of this tab. */
+  readonly secret?: null;
+}
+
+export interface Asked<Body> {
+  /** The last response. Null until there is one, and after a refusal. */
   readonly response: Body | null;
   /** Why the last request failed; null if it did not. */
   readonly error: ApiError | null;
+  readonly refresh: () => void;
 }
 
-const nothing = { response: null, error: null };
-
-/**
- * Asks again when `version` has changed, at most once a second, and keeps the old response until the new one is there.
- * Repeats a request that may succeed later. Asks nothing while `path` is null.
- */
-export function useAsked<Body>(path: string | null, version: number, request?: Request): Asked<Body> {
-  const [known, setKnown] = useState<(Asked<Body> & { readonly path: string }) | null>(null);
-  const asked = useRef({ path, atMs: -askEveryMs });
-  /** Requests are numbered, because their responses can overtake each other. */
-  const numbers = useRef({ sent: 0, shown: 0 });
-  const [retries, setRetries] = useState(0);
-  const latestPath = useRef(path);
-  latestPath.current = path;
+/** Repeats a request that may succeed later, and the page says meanwhile that its data is old. Null asks nothing. */
+export function useAsked<Body>(path: string | null, options: Options = {}): Asked<Body> {
+  const { everyMs, version, keepsPrevious, secret } = options;
+  const asked = useRef({ version, atMs: -Infinity });
+  const { data, failureReason, isFetching, isPlaceholderData, refetch } = useQuery<Answer<Body>, ApiError>({
+    queryKey: [path],
+    enabled: path !== null,
+    refetchInterval: ({ state }) => state.data?.refusal?.code !== "forbidden" && (everyMs ?? false),
+    placeholderData: (previous) => keepsPrevious && previous,
+    queryFn: async ({ signal: left }) => {
+      const waitMs = asked.current.atMs + pathEveryMs - performance.now();
+      if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs));
+      left.throwIfAborted();
+      asked.current = { version, atMs: performance.now() };
+      const signal = AbortSignal.any([left, AbortSignal.timeout(responseMsMax)]);
+      return answerOf(ask<Body>(path!, { signal, secret }));
+    },
+  });
   useEffect(() => {
-    if (path === null) return;
-    let isCurrent = true;
-    let timer = setTimeout(
-      () => {
-        asked.current = { path, atMs: performance.now() };
-        const number = (numbers.current.sent += 1);
-        const takeIfNewest = (): boolean => {
-          if (latestPath.current !== path || number < numbers.current.shown) return false;
-          numbers.current.shown = number;
-          return true;
-        };
-        ask<Body>(path, request).then(
-          (response) => takeIfNewest() && setKnown({ path, response, error: null }),
-          (error: unknown) => {
-            if (isCurrent && isTemporary(error))
-              timer = setTimeout(() => setRetries(retries + 1), retryAfterMs);
-            if (!(error instanceof ApiError) || !takeIfNewest()) return;
-            setKnown((before) => ({ path, response: before?.path === path ? before.response : null, error }));
-          },
-        );
-      },
-      asked.current.atMs + (asked.current.path === path ? askEveryMs : askOtherEveryMs) - performance.now(),
-    );
-    return () => {
-      isCurrent = false;
-      clearTimeout(timer);
-    };
-  }, [path, version, retries]);
-  return known?.path === path ? known : nothing;
+    if (path === null || isFetching || version === asked.current.version) return;
+    const timer = setTimeout(() => void refetch(), asked.current.atMs + versionEveryMs - performance.now());
+    return () => clearTimeout(timer);
+  }, [path, version, isFetching]);
+  return {
+    response: isPlaceholderData && failureReason !== null ? null : (data?.body ?? null),
+    error: failureReason ?? data?.refusal ?? null,
+    refresh: () => void refetch(),
+  };
 }
 
-/** For a page that leaves failures to the banner. */
-export function useResponse<Body>(path: string | null, version: number): Body | null {
-  return useAsked<Body>(path, version).response;
-}
-
-/** A list that is asked for at an interval, and after `refresh`. While the path changes, the old list stays. */
-export function useList<Body>(path: string, everyMs = 5_000): Asked<Body> & { readonly refresh: () => void } {
-  const [changes, setChanges] = useState(0);
-  const { response, error } = useAsked<Body>(path, changes + Math.floor(Date.now() / everyMs));
-  const last = useRef<Body | null>(null);
-  if (response !== null || error !== null) last.current = response;
-  return { response: last.current, error, refresh: () => setChanges((count) => count + 1) };
+/** A list that is asked for at an interval. While the path changes, the old list stays. */
+export function useList<Body>(path: string, everyMs = 5_000): Asked<Body> {
+  return useAsked<Body>(path, { everyMs, keepsPrevious: true });
 }

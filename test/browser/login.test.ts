@@ -86,9 +86,9 @@ function keptInTab(page: Page): Promise<string[]> {
 
 test("a person signs in at three members, drains an instance, and is named in its history and the audit trail", async (context) => {
   const { page, url, steps } = await setUp(context, 3);
-  await page.getByLabel("Token", { exact: true }).fill("a stale token");
+  await page.getByLabel("Token", { exact: true }).fill("a-stale-token");
   await click(page, "Log in");
-  await expectShown(page.getByText("The cluster does not know this token."));
+  await expectShown(page.getByText(/does not know the token/));
   await checkLayout(page, "sign-in", "Sign in with corp");
   await expectAccessible(page);
   await signIn(page, "ada");

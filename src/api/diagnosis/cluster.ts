@@ -122,12 +122,12 @@ function withoutLeader(cluster: Cluster, staleMs: number): readonly Verdict[] {
   return [verdict("no_leader", { member, state: "cut off", problem, advice }), ...own];
 }
 
-/** For the console, which has lost its member. `seenAt`: when it last heard from it. */
-export function memberLost(member: string, why: string, seenAt: string): Verdict {
+/** For the console, which has lost its member. */
+export function memberLost(member: string, why: string): Verdict {
   return verdict("no_answer", {
     member,
     state: "no answer",
-    problem: `${member} ${why} What you see is from ${seenAt}.`,
+    problem: `${member} ${why}`,
     advice: `This page recovers by itself when the member answers again. To ask all members: ${rollcall} doctor`,
   });
 }
@@ -499,7 +499,7 @@ function inList(names: readonly string[]): string {
   return names.join(" and ");
 }
 
-function ageInWords(staleMs: number): string {
+export function ageInWords(staleMs: number): string {
   // A member that has heard from no leader since its start sends the largest 32-bit number.
   return staleMs < 2 ** 31 - 1 ? `${Math.round(staleMs / 1_000)} s old` : "of unknown age";
 }

@@ -8,18 +8,15 @@ import { FormDialog, useRequests } from "../components/form-dialog.tsx";
 import { beginSignIn, loginChoices, type Choices } from "./sign-in.ts";
 
 export function Account({ app }: { readonly app: App }) {
-  const { access, failure } = app.live;
-  if (access === null) return null;
-  if (access.login !== undefined) return <SignedIn app={app} />;
+  const { access } = app.session;
+  if (access?.login !== undefined) return <SignedIn app={app} />;
   if (token.get() !== null)
     return (
       <button class="link account" onClick={() => void app.logOut()}>
-        Log out {access.name}
+        Log out {access?.name}
       </button>
     );
-  return access.name === anonymousName && failure?.error.code !== "unauthenticated" ? (
-    <LogIn app={app} />
-  ) : null;
+  return access?.name === anonymousName ? <LogIn app={app} /> : null;
 }
 
 /** Without a token the console only reads. */
@@ -37,7 +34,7 @@ function LogIn({ app }: { readonly app: App }) {
 
 function SignedIn({ app }: { readonly app: App }) {
   const [isChoosing, setChoosing] = useState(false);
-  const { name, login } = app.live.access!;
+  const { name, login } = app.session.access!;
   const choices = loginChoices();
   return (
     <div class="account">

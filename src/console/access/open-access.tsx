@@ -3,7 +3,7 @@
 import { openAccessInWords, type Protection } from "../../api/diagnosis/clients.ts";
 import type { ClientList } from "../../api/types.ts";
 import { ClientTable } from "../components/client-table.tsx";
-import { useResponse } from "../use-response.ts";
+import { useAsked } from "../use-response.ts";
 
 /** Each request goes to every member. */
 const askEveryMs = 10_000;
@@ -12,11 +12,14 @@ const shownMax = 50;
 const titles = { token: "Clients without a token", tls: "Clients without TLS" } as const;
 
 export function OpenAccess() {
-  const turn = Math.floor(Date.now() / askEveryMs);
+  const options = { everyMs: askEveryMs };
   const pathOf = (without: Protection): string => `/v1/clients?without=${without}&limit=${shownMax}`;
   // Each response has the counts of both kinds. A second request is needed only to name clients without TLS.
-  const list = useResponse<ClientList>(pathOf("token"), turn);
-  const plain = useResponse<ClientList>((list?.withoutTls?.clients ?? 0) > 0 ? pathOf("tls") : null, turn);
+  const list = useAsked<ClientList>(pathOf("token"), options).response;
+  const plain = useAsked<ClientList>(
+    (list?.withoutTls?.clients ?? 0) > 0 ? pathOf("tls") : null,
+    options,
+  ).response;
   if (list === null) return null;
   return (
     <>

@@ -7,6 +7,7 @@ import { memberUrl, token } from "../api.ts";
 import type { App } from "../app.ts";
 import { Code } from "../components/code.tsx";
 import { Scope } from "../components/form-dialog.tsx";
+import { OldData } from "../components/old-data.tsx";
 import { isOfCluster } from "../route.ts";
 import { runAction, type Progress } from "./run-action.ts";
 
@@ -56,6 +57,7 @@ export function ActionDialog(props: {
   return (
     <dialog ref={dialog} onClose={close} aria-labelledby="action">
       <form onSubmit={(event) => void run(event)}>
+        <OldData />
         <div class="body">
           {!isOfCluster(app.route.page) && <Scope namespace={app.route.namespace} />}
           <h2 id="action">{title}</h2>

@@ -3,34 +3,22 @@
 import { helpAddress, type Verdict } from "../../api/diagnosis/verdict.ts";
 import type { Cluster } from "../../api/types.ts";
 import type { App } from "../app.ts";
-import { forBanner, isOutage, isPersistent, problemsOfCluster } from "./cluster-state.ts";
+import { forBanner, isOutage, problemsOfCluster } from "./cluster-state.ts";
 import { Mark } from "../components/marks.tsx";
 import { writeRoute } from "../route.ts";
 
 export function Banner({ app }: { readonly app: App }) {
-  const { failure } = app.live;
-  // The login page says how to get access. Until then, what the page knows of the cluster is out of date.
-  if (failure?.error.code === "unauthenticated") return <div role="status" />;
-  const verdicts = forBanner(problemsOfCluster(app.live), app.route.namespace);
-  const isRefused = failure !== null && isPersistent(failure) && !verdicts.some(isOutage);
+  const verdicts = forBanner(problemsOfCluster(app.session), app.live.namespace);
   return (
     <div role="status">
       {verdicts.map((verdict) => (
         <Problem key={verdict.code} app={app} verdict={verdict} />
       ))}
-      {isRefused && (
-        <div class="banner">
-          <Mark sign="suspect" />
-          <div>
-            <strong>You may not see this.</strong> {failure.error.message}
-          </div>
-        </div>
-      )}
     </div>
   );
 }
 
-function Problem({ app: { live, route }, verdict }: { readonly app: App; readonly verdict: Verdict }) {
+function Problem({ app: { session, route }, verdict }: { readonly app: App; readonly verdict: Verdict }) {
   const { code, severity, problem, advice, member } = verdict;
   const isCritical = severity === "critical";
   return (
@@ -43,17 +31,15 @@ function Problem({ app: { live, route }, verdict }: { readonly app: App; readonl
       <div>
         {isCritical && <strong>Critical: </strong>}
         <strong>{problem}</strong> {advice}
-        {isOutage(verdict) && member !== undefined && live.cluster !== null && (
-          <OtherConsoles cluster={live.cluster} />
+        {isOutage(verdict) && member !== undefined && session.cluster !== null && (
+          <OtherConsoles cluster={session.cluster} />
         )}
         {isCritical && !isOutage(verdict) && (
           <p>
             {route.page === "cluster" ? (
               <a href={helpAddress(code)}>More in the manual</a>
             ) : (
-              <a href={writeRoute({ page: "cluster", namespace: route.namespace })}>
-                See all problems of the cluster
-              </a>
+              <a href={writeRoute({ page: "cluster" })}>See all problems of the cluster</a>
             )}
           </p>
         )}

@@ -1,45 +1,38 @@
 /** The state of the cluster as the page knows it: the response of its member, and whether the member still responds. */
 
 import type { Cluster, ClusterMember, Election } from "../../api/types.ts";
-import { memberLost, problemsSeenByOne } from "../../api/diagnosis/cluster.ts";
+import { ageInWords, isCutOff, memberLost, problemsSeenByOne } from "../../api/diagnosis/cluster.ts";
 import { worstFirst, type Verdict } from "../../api/diagnosis/verdict.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 
-/** Shorter problems are not shown, milliseconds. */
-const patienceMs = 1_500;
-
-/** The data from `live.ts`. */
+/** The data from `session.ts`. */
 interface Known {
   readonly cluster: Cluster | null;
   readonly staleMs: number;
-  /** Null while the member responds. */
-  readonly failure: RequestFailure | null;
-  /** When something came from the member, by this browser's clock. */
-  readonly heardMs: number;
+  readonly memberFailure: Failure | null;
 }
 
-interface RequestFailure {
-  readonly sinceMs: number;
+interface Failure {
   readonly error: { readonly status: number; readonly message: string };
+  readonly dataMs: number | null;
 }
 
 /** The same problems as `rollcall doctor` has, as far as one member knows them: this page may not ask the others. */
-export function problemsOfCluster({ cluster, staleMs, failure, heardMs }: Known): readonly Verdict[] {
-  // A refusal (4xx) says nothing about the cluster.
-  if (
-    failure !== null &&
-    isPersistent(failure) &&
-    (failure.error.status === 0 || failure.error.status >= 500)
-  ) {
-    const { status, message } = failure.error;
-    const why = status === 0 ? "does not answer." : `is not ready. ${message}`;
-    return [memberLost(cluster?.member ?? "This member", why, new Date(heardMs).toLocaleTimeString())];
-  }
-  return cluster === null ? [] : problemsSeenByOne(cluster, staleMs);
+export function problemsOfCluster({ cluster, staleMs, memberFailure }: Known): readonly Verdict[] {
+  if (memberFailure === null) return cluster === null ? [] : problemsSeenByOne(cluster, staleMs);
+  const { status, message } = memberFailure.error;
+  const why = status === 0 ? "does not answer." : `is not ready. ${message}`;
+  return [memberLost(cluster?.member ?? "This member", why)];
 }
 
-export function isPersistent({ sinceMs }: RequestFailure): boolean {
-  return Date.now() - sinceMs > patienceMs;
+/** Null if everything that the page shows is current. A member without a leader responds, but with old data. */
+export function oldDataInWords(failures: readonly Failure[], staleMs: number, nowMs: number): string | null {
+  const [oldest] = failures.toSorted((left, right) => (left.dataMs ?? nowMs) - (right.dataMs ?? nowMs));
+  const from = (atMs: number): string =>
+    `Old data: what you see is from ${new Date(atMs).toLocaleTimeString()}.`;
+  if (oldest?.dataMs != null) return `${from(oldest.dataMs)} ${oldest.error.message}`;
+  if (isCutOff(staleMs)) return `Old data: this member's data is ${ageInWords(staleMs)}.`;
+  return oldest === undefined ? null : `A part of this page could not be loaded. ${oldest.error.message}`;
 }
 
 /**

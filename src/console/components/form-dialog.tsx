@@ -4,11 +4,12 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ApiError } from "../api.ts";
 import { mayDiscard, useUnsaved } from "../editor/unsaved.ts";
+import { OldData } from "./old-data.tsx";
 
 export interface Requests {
   /** Shows the text that the work resolves with, or why it failed. Ignored while other work is under way. */
   readonly run: (work: () => Promise<string | void>) => void;
-  readonly status: { readonly text: string; readonly kind: "" | "done" | "failed" };
+  readonly status: { readonly text: string; readonly kind: "" | "waiting" | "done" | "failed" };
 }
 
 export function useRequests(): Requests {
@@ -17,7 +18,7 @@ export function useRequests(): Requests {
   const run = async (work: () => Promise<string | void>): Promise<void> => {
     if (isBusy.current) return;
     isBusy.current = true;
-    setStatus({ text: "", kind: "" });
+    setStatus({ text: "Waiting for the member …", kind: "waiting" });
     try {
       setStatus({ text: (await work()) ?? "", kind: "done" });
     } catch (error) {
@@ -89,6 +90,7 @@ export function FormDialog(props: {
       aria-labelledby="form-title"
     >
       <form onSubmit={submit}>
+        <OldData />
         <div class="body">
           {props.namespace !== undefined && <Scope namespace={props.namespace} />}
           <h2 id="form-title">{title}</h2>

@@ -2,23 +2,27 @@
 
 import { useLayoutEffect } from "preact/hooks";
 
-let hasEdit = false;
+let isOpen = false;
 
 /** For the open dialog. It also guards against a reload, and against closing the tab. */
 export function useUnsaved(isUnsaved: boolean): void {
   useLayoutEffect(() => {
     if (!isUnsaved) return;
     const warn = (event: Event): void => event.preventDefault();
-    hasEdit = true;
+    isOpen = true;
     addEventListener("beforeunload", warn);
     return () => {
-      hasEdit = false;
+      isOpen = false;
       removeEventListener("beforeunload", warn);
     };
   }, [isUnsaved]);
 }
 
+export function hasEdit(): boolean {
+  return isOpen;
+}
+
 /** True if there is no edit, or the user gives it up. */
 export function mayDiscard(): boolean {
-  return !hasEdit || confirm("Discard your changes?");
+  return !isOpen || confirm("Discard your changes?");
 }

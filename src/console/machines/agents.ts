@@ -5,7 +5,7 @@ import type { Json } from "../../api/types.ts";
 import { nodesPlace } from "../../base/lib/reserved.ts";
 import { machineOf } from "./machines.ts";
 import type { Sign } from "../components/marks.tsx";
-import { useList, useResponse } from "../use-response.ts";
+import { useAsked, useList } from "../use-response.ts";
 
 const nodesPath = `/v1/namespaces/${nodesPlace.namespace}/services/${nodesPlace.service}/instances?status=any`;
 const askEveryMs = 5_000;
@@ -15,7 +15,7 @@ export function useAgents(): ReadonlyMap<string, AgentState> {
   const listed =
     useList<Json<"namespaces">>("/v1/namespaces?limit=10000", askEveryMs).response?.namespaces ?? [];
   const path = listed.some(({ name }) => name === nodesPlace.namespace) ? nodesPath : null;
-  const nodes = useResponse<Json<"discovered">>(path, Math.floor(Date.now() / askEveryMs))?.instances ?? [];
+  const nodes = useAsked<Json<"discovered">>(path, { everyMs: askEveryMs }).response?.instances ?? [];
   // The address of a dead machine may belong to a new one by now, and the later entry wins.
   const agents = agentsAmong(nodes).toSorted(
     (a, b) => Number(b.state === "down") - Number(a.state === "down"),

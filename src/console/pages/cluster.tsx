@@ -15,22 +15,24 @@ import { Graph } from "../components/graph.tsx";
 import { Mark, type Sign } from "../components/marks.tsx";
 import { OpenAccess } from "../access/open-access.tsx";
 import { Problems } from "../cluster/problems.tsx";
-import { useResponse } from "../use-response.ts";
+import { useAsked } from "../use-response.ts";
 
 export function ClusterPage({ app }: { readonly app: App }) {
-  const { cluster } = app.live;
-  const activity = useResponse<Json<"activity">>("/v1/activity", Math.floor(Date.now() / 5_000));
+  const { cluster } = app.session;
+  const activity = useAsked<Json<"activity">>("/v1/activity", { everyMs: 5_000 }).response;
   const [next, setNext] = useState<string | null>(null);
   if (cluster === null) return <p class="quiet">Loading the cluster …</p>;
-  const problems = problemsOfCluster(app.live);
-  const inBanner = forBanner(problems, app.route.namespace);
+  const problems = problemsOfCluster(app.session);
+  const inBanner = forBanner(problems, app.live.namespace);
   const isLost = problems.some(({ code }) => code === "no_answer");
   return (
     <>
       <h1>{headline(cluster, problems)}</h1>
       <p class="state quiet">
-        {cluster.leader === null ? "No leader" : `${cluster.leader} leads`} in term {cluster.term} · revision{" "}
-        {cluster.revision.toLocaleString("en-US")} · connected to {cluster.member}
+        {isLost && "Last known: "}
+        {cluster.leader === null ? "No leader" : `${cluster.leader} ${isLost ? "led" : "leads"}`} in term{" "}
+        {cluster.term} · revision {cluster.revision.toLocaleString("en-US")}
+        {!isLost && ` · connected to ${cluster.member}`}
       </p>
       <Problems problems={problems.filter((one) => !inBanner.includes(one))} />
       <section class="members" aria-label="Members">
@@ -43,11 +45,15 @@ export function ClusterPage({ app }: { readonly app: App }) {
             lastHeard={lastHeardInWords(
               member,
               cluster,
-              app.live.contacts.get(member.id),
+              app.session.contacts.get(member.id),
               activity?.elections ?? [],
             )}
             isCurrent={!isLost}
-            onLead={app.may("operate", "cluster") && !isLost ? () => setNext(member.id) : null}
+            onLead={
+              app.may("operate", "cluster") && !isLost && cluster.leader !== null
+                ? () => setNext(member.id)
+                : null
+            }
           />
         ))}
       </section>
@@ -103,13 +109,15 @@ function Member(props: {
       <h2>
         <Mark sign={sign} />
         {id}
-        <span class="role">{isGone ? (problem?.state ?? "not reached") : role}</span>
+        <span class="role">
+          {isGone ? (problem?.state ?? "not reached") : isCurrent ? role : `was ${role}`}
+        </span>
       </h2>
       <dl>
         {facts.map(([name, value]) => (
           <div key={name}>
             <dt>{name}</dt>
-            <dd>{value ?? "–"}</dd>
+            <dd>{(isCurrent ? value : null) ?? "–"}</dd>
           </div>
         ))}
       </dl>

@@ -7,7 +7,7 @@ import type { App } from "../app.ts";
 import { EventRow } from "../services/events.tsx";
 import { joined, keyOf } from "../services/history-parts.ts";
 import { writeRoute } from "../route.ts";
-import { useResponse } from "../use-response.ts";
+import { useAsked } from "../use-response.ts";
 import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
 
@@ -89,7 +89,7 @@ function useHistory(
   path: string,
   version: number,
 ): { readonly known: Json<"recentEvents"> | null; readonly showOlder: () => void } {
-  const newest = useResponse<Json<"recentEvents">>(path, version);
+  const newest = useAsked<Json<"recentEvents">>(path, { version }).response;
   const [older, setOlder] = useState<Json<"recentEvents"> & { readonly path: string }>({
     path: "",
     events: [],

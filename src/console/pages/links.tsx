@@ -6,7 +6,7 @@ import { linksNamespace } from "../../base/lib/link-marks.ts";
 import type { App } from "../app.ts";
 import { Mark } from "../components/marks.tsx";
 import { writeRoute } from "../route.ts";
-import { useResponse } from "../use-response.ts";
+import { useAsked } from "../use-response.ts";
 
 const servicesPath = `/v1/namespaces/${linksNamespace}/services`;
 const askEveryMs = 2_000;
@@ -20,14 +20,13 @@ const signs = {
   stopped: "gone",
 } as const;
 
+function mayReadLinks({ session }: App): boolean {
+  return session.mayReadIn(linksNamespace);
+}
+
 /** Null while unknown, and for a token that cannot read them. */
 export function useLinkNames(app: App, everyMs = askEveryMs): readonly string[] | null {
-  const { access } = app.live;
-  const mayRead = access !== null && access.namespace === null && app.may("read");
-  const response = useResponse<Json<"services">>(
-    mayRead ? servicesPath : null,
-    Math.floor(Date.now() / everyMs),
-  );
+  const { response } = useAsked<Json<"services">>(mayReadLinks(app) ? servicesPath : null, { everyMs });
   const links = response?.services.filter(
     ({ name, instances }) => !name.includes(":") && instances.total > 0,
   );
@@ -39,6 +38,12 @@ export function LinksPage({ app }: { readonly app: App }) {
   return (
     <>
       <h1>Links</h1>
+      {!mayReadLinks(app) && (
+        <p class="state">
+          The token {app.session.access?.name} may not read links. That needs the grant <code>read</code> on{" "}
+          <code>{linksNamespace}/services</code>.
+        </p>
+      )}
       {names?.length === 0 && (
         <p class="quiet">
           This cluster has no <a href={writeRoute({ page: "manual", item: ["links"] })}>link</a> to another
@@ -53,9 +58,9 @@ export function LinksPage({ app }: { readonly app: App }) {
 }
 
 function LinkSection({ name }: { readonly name: string }) {
-  const response = useResponse<Json<"discovered">>(
+  const { response } = useAsked<Json<"discovered">>(
     `${servicesPath}/${encodeURIComponent(name)}/instances?status=any`,
-    Math.floor(Date.now() / askEveryMs),
+    { everyMs: askEveryMs },
   );
   const link = response && linkOf(name, response.instances);
   if (link === null) return null;

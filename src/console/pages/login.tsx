@@ -2,7 +2,8 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
-import { token } from "../api.ts";
+import { cleanToken } from "../../base/lib/access-token.ts";
+import { ApiError, ask, token } from "../api.ts";
 import type { App } from "../app.ts";
 import { Status, useRequests } from "../components/form-dialog.tsx";
 import { beginSignIn } from "../access/sign-in.ts";
@@ -14,16 +15,25 @@ export function LoginPage({ app }: { readonly app: App }) {
   const [text, setText] = useState("");
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => field.current?.focus(), []);
-  const turn = Math.floor(Date.now() / askEveryMs);
-  const issuers =
-    useAsked<Json<"signInIssuers">>("/v1/sign-in", turn, { secret: null }).response?.issuers ?? [];
-  const wasRefused = token.get() !== null;
-  const enter = (event: Event): void => {
-    event.preventDefault();
-    token.set(text.trim());
+  const { response } = useAsked<Json<"signInIssuers">>("/v1/sign-in", { everyMs: askEveryMs, secret: null });
+  const issuers = response?.issuers ?? [];
+  const requests = useRequests();
+  // The tab keeps only a secret that has worked, so a wrong one is sent once and leaves the form as it is.
+  const logIn = async (): Promise<void> => {
+    const secret = cleanToken(text);
+    if (secret === null || secret === "")
+      throw new ApiError(400, {
+        detail: "This is not a token. A token is one word, without spaces and without quotes around it.",
+      });
+    await ask("/v1/whoami", { secret });
+    token.set(secret);
     app.isLoggingIn = false;
     app.reconnect();
     app.tell(null);
+  };
+  const enter = (event: Event): void => {
+    event.preventDefault();
+    requests.run(logIn);
   };
   return (
     <form class="login" onSubmit={enter}>
@@ -42,7 +52,7 @@ export function LoginPage({ app }: { readonly app: App }) {
         />
       </label>
       <p id="refused" role="alert" class="progress failed">
-        {wasRefused ? "The cluster does not know this token." : ""}
+        {requests.status.kind === "failed" && requests.status.text}
       </p>
       <button class={issuers.length === 0 ? "primary" : ""}>Log in</button>
     </form>

@@ -8,7 +8,7 @@ import { ask } from "../api.ts";
 import type { App } from "../app.ts";
 import { Status, useRequests } from "../components/form-dialog.tsx";
 import { Pager, usePages } from "../components/pager.tsx";
-import { useList, useResponse } from "../use-response.ts";
+import { useAsked, useList } from "../use-response.ts";
 import { Search } from "./search.tsx";
 
 const askEveryMs = 10_000;
@@ -16,7 +16,7 @@ const askEveryMs = 10_000;
 /** False for a token that may not list logins. */
 export function useHasLogins(app: App): boolean {
   const path = app.may("admin", "cluster") ? "/v1/logins?limit=1" : null;
-  return useResponse<Json<"logins">>(path, Math.floor(Date.now() / askEveryMs))?.logins.length === 1;
+  return useAsked<Json<"logins">>(path, { everyMs: askEveryMs }).response?.logins.length === 1;
 }
 
 export function LoginsPage({ app }: { readonly app: App }) {

@@ -33,7 +33,7 @@ export function ServicePage({ app }: { readonly app: App }) {
   const service = app.live.registry.services.get(name);
   const path = servicePath(namespace, name);
   const version = service?.revision ?? 0;
-  const { response: history, error } = useAsked<Json<"history">>(`${path}/history?limit=200`, version);
+  const { response: history, error } = useAsked<Json<"history">>(`${path}/history?limit=200`, { version });
   if (error?.code === "forbidden")
     return (
       <>
@@ -66,7 +66,7 @@ export function ServicePage({ app }: { readonly app: App }) {
       {service !== undefined && (
         <Problems
           problems={service.problems
-            .filter((one) => holdBehind(one, service.facts, app.live.cluster, Date.now()) === undefined)
+            .filter((one) => holdBehind(one, service.facts, app.session.cluster, Date.now()) === undefined)
             .map((one) =>
               explainedHere.includes(one.code) && isCalled(service.facts)
                 ? { ...one, advice: "The reasons are listed under Instances." }

@@ -53,7 +53,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
   return (
     <>
       <NamespaceChoice app={app} />
-      <h1>{headline(services, holdsIn(app.live.cluster, namespace).length > 0, namespace, others)}</h1>
+      <h1>{headline(services, holdsIn(app.session.cluster, namespace).length > 0, namespace, others)}</h1>
       <NamespacesWithProblems withProblems={others.withProblems} />
       <div class="columns">
         <section aria-label="Services">

@@ -1,5 +1,6 @@
 /** The frame of every page: the head with the state of the cluster, and the problems of the cluster. */
 
+import { QueryClientProvider } from "@tanstack/preact-query";
 import { useEffect, useRef } from "preact/hooks";
 import { needsAttention } from "../../api/diagnosis/verdict.ts";
 import { grantKinds } from "../../base/lib/access-token.ts";
@@ -7,8 +8,9 @@ import { anonymousName } from "../../base/lib/anonymous.ts";
 import { Account } from "../access/account.tsx";
 import type { App } from "../app.ts";
 import { Banner, Notice } from "../cluster/banner.tsx";
-import { problemsOfCluster } from "../cluster/cluster-state.ts";
+import { oldDataInWords, problemsOfCluster } from "../cluster/cluster-state.ts";
 import { keysInWords, listenToKeys } from "../keys.ts";
+import { OldData, OldDataContext } from "../components/old-data.tsx";
 import { Mark } from "../components/marks.tsx";
 import { ConfigurationsPage } from "./configurations.tsx";
 import { AuditPage } from "./audit.tsx";
@@ -25,7 +27,7 @@ import { NamespaceChoice } from "./namespace-choice.tsx";
 import { ServicePage } from "./service.tsx";
 import { ServicesPage } from "./services.tsx";
 import { TokensPage } from "./tokens.tsx";
-import { isOfCluster, writeRoute, type Route } from "../route.ts";
+import { isOfCluster, isOfServices, writeRoute, type Route } from "../route.ts";
 
 type Tab = Exclude<Route["page"], "service">;
 
@@ -45,11 +47,25 @@ const titles: Readonly<Record<Tab, string>> = {
 };
 
 export function Shell({ app }: { readonly app: App }) {
+  const { session, failures } = app;
+  const oldData = app.route.page === "manual" ? null : oldDataInWords(failures, session.staleMs, Date.now());
+  return (
+    // A hook keeps the cache of its first drawing, so another session needs other components.
+    <QueryClientProvider key={session} client={session.queries}>
+      <OldDataContext value={oldData}>
+        <Frame app={app} isOld={oldData !== null} />
+      </OldDataContext>
+    </QueryClientProvider>
+  );
+}
+
+function Frame({ app, isOld }: { readonly app: App; readonly isOld: boolean }) {
   const help = useRef<HTMLDialogElement>(null);
   useEffect(() => listenToKeys(() => help.current?.showModal()), []);
-  const { page, namespace, service } = app.route;
+  const { page, service } = app.route;
+  const namespace = app.live.refusal === null ? app.live.namespace : "default";
   const current = page === "service" ? "services" : page;
-  const hasToken = (app.live.access?.name ?? null) !== null;
+  const hasToken = (app.session.access?.name ?? null) !== null;
   const isOffered: Partial<Record<Tab, boolean>> = {
     keys: app.may("read", "keys"),
     configurations: app.may("read", "configurations"),
@@ -60,7 +76,7 @@ export function Shell({ app }: { readonly app: App }) {
       grantKinds.some((kind) => (right !== "read" || kind === "audit") && app.may(right, kind)),
     ),
   };
-  const title = page === "service" ? service : titles[page];
+  const title = `${isOld ? "Old data · " : ""}${page === "service" ? service : titles[page]}`;
   useEffect(() => void (document.title = `${title} · Rollcall`), [title]);
   useEffect(() => leaveForeignNamespace(app));
   return (
@@ -89,9 +105,10 @@ export function Shell({ app }: { readonly app: App }) {
         <ClusterState app={app} />
         <Account app={app} />
       </header>
+      <OldData />
       <Banner app={app} />
       <Notice app={app} />
-      <main id="main" tabIndex={-1}>
+      <main id="main" class={isOld ? "old" : undefined} tabIndex={-1}>
         <Page app={app} />
       </main>
       <dialog ref={help} aria-labelledby="shortcuts">
@@ -114,43 +131,56 @@ export function Shell({ app }: { readonly app: App }) {
   );
 }
 
-const pagesOfServices: readonly Route["page"][] = ["services", "service", "machines", "history"];
-
 /** A token may reach only one namespace, or only some that do not include `default`, where the console opens. */
-function leaveForeignNamespace({ route, live }: App): void {
-  const only = live.access?.namespace ?? null;
-  if (only !== null && only !== live.namespace && !isOfCluster(route.page))
+function leaveForeignNamespace({ route, session }: App): void {
+  const only = session.access?.namespace ?? null;
+  if (only !== null && only !== route.namespace && !isOfCluster(route.page))
     location.replace(
       writeRoute({ page: route.page === "service" ? "services" : route.page, namespace: only }),
     );
-  else if (
-    route.namespace === "default" &&
-    route.page !== "service" &&
-    pagesOfServices.includes(route.page)
-  ) {
-    const [first] = live.readableNamespaces;
-    if (first != null && !live.mayReadIn("default"))
+  else if (route.namespace === "default" && route.page !== "service" && isOfServices(route.page)) {
+    const [first] = session.readableNamespaces;
+    if (first != null && !session.mayReadIn("default"))
       location.replace(writeRoute({ ...route, namespace: first }));
   }
 }
 
 function Page({ app }: { readonly app: App }) {
-  const { live, route } = app;
+  const { session, live, route } = app;
+  const { access, refusal, memberFailure } = session;
   if (route.page === "manual") return <ManualPage app={app} />;
-  if (app.isLoggingIn || live.failure?.error.code === "unauthenticated") return <LoginPage app={app} />;
-  if (live.failure !== null && !live.registry.isLoaded)
-    return <p class="quiet">This page loads as soon as the member is ready.</p>;
-  if (live.access !== null && !live.mayReadIn(route.namespace) && pagesOfServices.includes(route.page))
-    return live.access.name === anonymousName ? (
-      <LoginPage app={app} />
-    ) : (
+  const isUnreadable = access !== null && isOfServices(route.page) && !session.mayReadIn(route.namespace);
+  if (
+    app.isLoggingIn ||
+    refusal?.code === "unauthenticated" ||
+    (isUnreadable && access.name === anonymousName)
+  )
+    return <LoginPage app={app} />;
+  if (refusal !== null) return <p class="progress failed">{refusal.message}</p>;
+  if (access === null)
+    return <p class="quiet">{memberFailure !== null && "This page loads as soon as the member is ready."}</p>;
+  if (isUnreadable)
+    return (
       <>
         {app.may("read") && <NamespaceChoice app={app} />}
         <h1>
-          The token {live.access.name} may not read services{app.may("read") && ` in ${route.namespace}`}
+          The token {access.name} may not read services{app.may("read") && ` in ${route.namespace}`}
         </h1>
       </>
     );
+  if (isOfServices(route.page) && live.refusal !== null)
+    return (
+      <>
+        <h1>The namespace {route.namespace} cannot be shown</h1>
+        <p class="state">{live.refusal.message}</p>
+        <a href={writeRoute({})}>Go to the default namespace</a>
+      </>
+    );
+  return <Content key={app.generation} app={app} />;
+}
+
+function Content({ app }: { readonly app: App }) {
+  const { route } = app;
   switch (route.page) {
     case "services":
       return <ServicesPage app={app} />;
@@ -178,6 +208,8 @@ function Page({ app }: { readonly app: App }) {
       return <AuditPage app={app} />;
     case "cluster":
       return <ClusterPage app={app} />;
+    case "manual":
+      return null;
   }
 }
 
@@ -201,10 +233,10 @@ function Logo() {
 }
 
 function ClusterState({ app }: { readonly app: App }) {
-  const { cluster } = app.live;
+  const { cluster } = app.session;
   if (cluster === null) return <span class="cluster-state" />;
   const { leader, member, members } = cluster;
-  const problems = problemsOfCluster(app.live);
+  const problems = problemsOfCluster(app.session);
   const isLost = problems.some(({ code }) => code === "no_answer");
   const isCritical = problems.some(({ severity }) => severity === "critical");
   const reached = members.filter(({ reachable }) => reachable).length;

@@ -16,7 +16,7 @@ const loadedMax = 10_000;
 export function TokensPage({ app }: { readonly app: App }) {
   const { search, item } = app.route;
   const [isNew, setNew] = useState(false);
-  const { response, error, refresh } = useList<Json<"tokens">>(`/v1/tokens?limit=${loadedMax}`, 60_000);
+  const { response, error, refresh } = useList<Json<"tokens">>(`/v1/tokens?limit=${loadedMax}`);
   const words = search.toLowerCase().split(/\s+/);
   const found = response?.tokens.filter(({ name, grants }) => {
     const text = `${name} ${grantLines(grants).join(" ")}`.toLowerCase();

@@ -11,7 +11,7 @@ const askEveryMs = 10_000;
 const shownMax = 50;
 
 function useConsumers(path: string | null) {
-  return useAsked<ClientList>(path, Math.floor(Date.now() / askEveryMs));
+  return useAsked<ClientList>(path, { everyMs: askEveryMs });
 }
 
 /** `path` is the service's path. */

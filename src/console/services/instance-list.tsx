@@ -17,7 +17,7 @@ import { machineOf } from "../machines/machines.ts";
 import { Mark, stateOfInstance } from "../components/marks.tsx";
 import { compareNames } from "../order.ts";
 import { writeRoute } from "../route.ts";
-import { useResponse } from "../use-response.ts";
+import { useAsked } from "../use-response.ts";
 import { VirtualList } from "../components/virtual-list.tsx";
 
 export function InstanceList(props: {
@@ -140,7 +140,9 @@ function Facts({
   readonly isOnMachine: boolean;
 }) {
   // Only the response for a single instance has the time until an override ends.
-  const single = useResponse<Json<"singleInstance">>(instancePath(listed), listed.revision);
+  const single = useAsked<Json<"singleInstance">>(instancePath(listed), {
+    version: listed.revision,
+  }).response;
   const instance = single !== null && single.instance.revision >= listed.revision ? single.instance : listed;
   const { namespace, service, host, status, version, zone, weight, tags, metadata } = instance;
   const { protocol = "native", registeredAt, ttlMs, heartbeats, checks = [] } = instance;

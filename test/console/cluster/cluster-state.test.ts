@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Cluster, ClusterMember } from "../../../src/api/types.ts";
-import { forBanner, problemsOfCluster } from "../../../src/console/cluster/cluster-state.ts";
+import { forBanner, oldDataInWords, problemsOfCluster } from "../../../src/console/cluster/cluster-state.ts";
 import { verdict, type Code } from "../../../src/api/diagnosis/verdict.ts";
 import { headline } from "../../../src/api/diagnosis/cluster.ts";
 import { ifStopped } from "../../../src/api/diagnosis/weaknesses.ts";
@@ -23,7 +23,7 @@ function known(
   picture: Cluster,
   more: Partial<Parameters<typeof problemsOfCluster>[0]> = {},
 ): Parameters<typeof problemsOfCluster>[0] {
-  return { cluster: picture, staleMs: 0, failure: null, heardMs: Date.now(), ...more };
+  return { cluster: picture, staleMs: 0, memberFailure: null, ...more };
 }
 
 test("a healthy cluster says what it can lose, and what happens when one member stops", () => {
@@ -66,11 +66,11 @@ test("a member that is cut off says so, and does not claim that the others are d
 
 test("a page whose member died does not call the cluster healthy", () => {
   const healthy = cluster([member("n1", { role: "leader" }), member("n2"), member("n3")]);
-  const failure = {
-    sinceMs: Date.now() - 10_000,
+  const memberFailure = {
+    dataMs: Date.now() - 10_000,
     error: { status: 0, message: "The member does not answer." },
   };
-  const problems = problemsOfCluster(known(healthy, { failure }));
+  const problems = problemsOfCluster(known(healthy, { memberFailure }));
   expect(problems).toMatchObject([{ code: "no_answer", member: "n1", state: "no answer" }]);
   expect(headline(healthy, problems)).toBe("n1 does not answer");
 });
@@ -90,4 +90,21 @@ test("the banner has each kind of critical problem once, keeps the hold of its n
     "n1 is full",
     "shop is held",
   ]);
+});
+
+test("old data is dated by the source that has been silent for the longest", () => {
+  const nowMs = Date.parse("2026-05-04T10:00:00Z");
+  const failure = (dataMs: number | null, message: string) => ({ dataMs, error: { status: 503, message } });
+  const [list, watch] = [failure(nowMs - 5_000, "Busy."), failure(nowMs - 30_000, "No room for a watch.")];
+  expect(oldDataInWords([failure(null, "Busy."), list, watch], 0, nowMs)).toBe(
+    `Old data: what you see is from ${new Date(nowMs - 30_000).toLocaleTimeString()}. No room for a watch.`,
+  );
+  expect(oldDataInWords([failure(null, "Busy.")], 0, nowMs)).toBe(
+    "A part of this page could not be loaded. Busy.",
+  );
+});
+
+test("a member without a leader has old data although it responds, and a healthy one has none", () => {
+  expect(oldDataInWords([], 24_000, 0)).toBe("Old data: this member's data is 24 s old.");
+  expect(oldDataInWords([], 100, 0)).toBeNull();
 });
