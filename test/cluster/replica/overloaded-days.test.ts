@@ -56,6 +56,25 @@ property("no provider that keeps trying expires while members are overloaded aft
   fleet.passUntilTheDeadHaveLeft();
 });
 
+property(
+  "a provider of another member keeps its place too, if the restart's overload makes it give up",
+  (seed) => {
+    const fleet = new Fleet(seed, machines, [kinds.etcd]);
+    const { world, random, follower: restarted } = fleet;
+    const other = world.members().find((member) => member !== restarted && member !== fleet.leader)!;
+    world.crash(restarted, true);
+    fleet.pass(3_000);
+    restarted.start();
+    // Short of CPU, and yet quick enough not to count as failed.
+    other.process!.slowDown(120);
+    fleet.pass(15_000);
+    keepWaiting(fleet, random.pick(fleet.providers.filter(({ member }) => member === other)), 25_000);
+    fleet.pass(30_000);
+    other.process!.slowDown(0);
+    fleet.pass(afterwardsMs);
+  },
+);
+
 property("the dead leave on time while all members are short of CPU, also after a short stall", (seed) => {
   const fleet = new Fleet(seed, machines, [kinds.etcd, kinds.zookeeper, kinds.nacos]);
   for (const { process } of fleet.world.members()) process!.slowDown(120);

@@ -410,6 +410,17 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
+    name: "the clients of a restarted member cost another member's providers their place",
+    file: "cluster/replica/expiry/lost-time.ts",
+    find: `this.#isCrowded(wait) ||`,
+    replace: ``,
+    unitTest: {
+      file: "test/cluster/replica/overloaded-days.test.ts",
+      only: "of another member",
+      error: /a living provider was lost/,
+    },
+  },
+  {
     name: "the overload of one member holds every provider",
     file: "cluster/replica/expiry/lost-time.ts",
     find: `isHit ? this.#withOverloads`,

@@ -1,8 +1,8 @@
 /**
  * What Rollcall's own trouble is worth to a silent provider. All times are cluster times.
  *
- * A `slow` span with a member is that member's overload. It counts only for a provider that trouble has hit already. Such a
- * provider must connect or register again, and the leader cannot see at which member it waits.
+ * A `slow` span with a member is that member's overload. It counts only while providers may have to connect or register
+ * again, because the leader cannot see at which member they wait.
  */
 
 import { withSpan, type Silence, type TroubleSpan, type Wait } from "../../../state/registry/data/holds.ts";
@@ -20,6 +20,9 @@ const moveMs = 30_000;
 /** How long a balancer may still send heartbeats to a failed member. */
 const balancerMs = 60_000;
 
+/** How long the clients of a failed member take to move, and to return when it has restarted. */
+const stormMs = 60_000;
+
 /** Trouble that was seen this recently has probably not ended. */
 const goesOnMs = 2_000;
 
@@ -32,6 +35,7 @@ export class LostTime {
   readonly #now: number;
   readonly #ofCluster: readonly TroubleSpan[];
   readonly #ofMembers: readonly TroubleSpan[];
+  readonly #overloads: readonly TroubleSpan[];
   /** The same as `#ofCluster`, as if the cluster had been slow whenever one member was overloaded. */
   readonly #withOverloads: readonly TroubleSpan[];
 
@@ -41,9 +45,11 @@ export class LostTime {
       ({ cause, member }) => (cause === "slow" && member === null) || cause === "outage",
     );
     this.#ofMembers = troubles.filter(({ cause }) => cause === "member");
-    this.#withOverloads = troubles
-      .filter(({ cause, member }) => cause === "slow" && member !== null)
-      .reduce((spans, span) => withSpan(spans, { ...span, member: null }), this.#ofCluster);
+    this.#overloads = troubles.filter(({ cause, member }) => cause === "slow" && member !== null);
+    this.#withOverloads = this.#overloads.reduce(
+      (spans, span) => withSpan(spans, { ...span, member: null }),
+      this.#ofCluster,
+    );
   }
 
   /** For how long the cluster could not take renewals between these times. */
@@ -67,7 +73,10 @@ export class LostTime {
   delayOf(wait: Wait, isConnection: boolean): Delay {
     const { heardAt, dueAt, ttlMs } = wait;
     const failures = this.#ofMembers.filter((span) => isDuring(span, wait) && mayHaveUsed(span, wait));
-    const isHit = failures.length > 0 || this.#ofCluster.some((span) => mayHaveGivenUp(span, wait));
+    const isHit =
+      failures.length > 0 ||
+      this.#isCrowded(wait) ||
+      this.#ofCluster.some((span) => mayHaveGivenUp(span, wait));
     const spans = isHit ? this.#withOverloads : this.#ofCluster;
     const lostMs = slowBetween(spans, heardAt, Infinity);
     let latest: Delay = { cause: "slow", member: null, until: dueAt + lostMs };
@@ -80,6 +89,14 @@ export class LostTime {
     for (const span of failures) allow(span, this.#afterFailure(span, wait, isConnection) + lostMs);
     const isSlow = spans.some(({ cause, lastAt }) => cause === "slow" && this.#now - lastAt < goesOnMs);
     return { ...latest, isGrowing: isSlow };
+  }
+
+  /** The clients of a failed member overload the provider's own. A response may then come after its client has given up. */
+  #isCrowded(wait: Wait): boolean {
+    return (
+      this.#ofMembers.some(({ since }) => since <= wait.dueAt && wait.heardAt < since + stormMs) &&
+      this.#overloads.some((span) => span.member === wait.member && isDuring(span, wait))
+    );
   }
 
   #afterFailure(
