@@ -21,9 +21,6 @@ import type { Tokens } from "../access/tokens.ts";
 /** One connection may be used with this many tokens. */
 const identitiesMax = 16;
 
-/** For this long after a renewal, its client has nearly all of its TTL left, milliseconds. */
-const justRenewedMs = 1_000;
-
 /** A token that a subscription is used with. */
 interface Bound {
   readonly identity: CallerIdentity;
@@ -35,8 +32,8 @@ class OpenSubscription implements Subscription, InBag {
   place = -1;
   /** Null unless it may be moved. */
   move: Move | null = null;
-  /** Null if it carries no renewals. */
-  renewedAtMs: number | null = null;
+  /** On the monotonic clock. Below all times if it carries no renewals. */
+  renewedAtMs = -1;
   readonly caller: Caller;
   readonly options: SubscriptionOptions;
   /** The token in whose share it counts: the first one that it was used with. */
@@ -270,16 +267,13 @@ export class Subscriptions {
   }
 
   /**
-   * Ends up to `count` subscriptions, because the member is about to stop. Returns how many are left. A stream of renewals
-   * goes first just after a renewal, and last at other times, when its client has less time to move.
+   * Ends up to `count` subscriptions, because the member is about to stop. Returns how many are left. Streams of renewals go
+   * first, before the watches make the other members busy. The latest renewal leads, because its client has most time to move.
    */
   endSome(count: number): number {
     const end = { cause: "stopping", error: stopping() } as const;
-    const sinceMs = performance.now() - justRenewedMs;
-    const rankOf = ({ renewedAtMs }: OpenSubscription): number =>
-      renewedAtMs === null ? 0 : renewedAtMs > sinceMs ? -1 : 1;
     const open = this.#all().filter(({ isOver }) => !isOver);
-    open.sort((left, right) => rankOf(left) - rankOf(right));
+    open.sort((left, right) => right.renewedAtMs - left.renewedAtMs);
     for (const subscription of open.splice(0, count)) subscription.end(end);
     return open.length;
   }

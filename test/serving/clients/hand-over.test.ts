@@ -70,10 +70,12 @@ test("a member that has closed its ports reports a backlog, so that the leader h
   await advanceDuring(handedOver);
 });
 
-test("among watches, every stream of renewals leaves within a second of a renewal", async () => {
+test("streams of renewals leave before the watches, and most of them just after a renewal", async () => {
   const { core } = localCore();
   const [count, everyMs] = [1_000, 3_500];
   const agesMs: number[] = [];
+  const watchesMs = subscribe(core, count);
+  let watchesBefore = 0;
   for (let i = 0; i < count; i += 1) {
     const stream = core.identify(aRequest(noOutput), policies.anyToken).subscribe();
     let renewedAtMs = 0;
@@ -83,28 +85,19 @@ test("among watches, every stream of renewals leaves within a second of a renewa
       if (!stream.isOver) setTimeout(renew, everyMs);
     };
     setTimeout(renew, (i * everyMs) / count);
-    stream.onEnd(() => agesMs.push(performance.now() - renewedAtMs));
+    stream.onEnd(() => {
+      agesMs.push(performance.now() - renewedAtMs);
+      watchesBefore = watchesMs.length;
+    });
   }
-  const watchesMs = subscribe(core, count);
   await vi.advanceTimersByTimeAsync(everyMs);
   await Promise.all([core.handOver(5_000), vi.advanceTimersByTimeAsync(5_000)]);
   expect([agesMs.length, watchesMs.length]).toEqual([count, count]);
-  expect(Math.max(...agesMs)).toBeLessThan(1_000);
+  expect(watchesBefore).toBe(0);
+  expect(agesMs.filter((ms) => ms < 500).length).toBeGreaterThan(0.7 * count);
 });
 
-test("a stream whose next renewal is far away leaves last, and in time", async () => {
-  const { core } = localCore();
-  const stream = core.identify(aRequest(noOutput), policies.anyToken).subscribe();
-  stream.renewed();
-  await vi.advanceTimersByTimeAsync(2_000);
-  const watchesMs = subscribe(core, 2 * atOnce);
-  let watchesBefore = 0;
-  stream.onEnd(() => (watchesBefore = watchesMs.length));
-  await Promise.all([core.handOver(5_000), vi.advanceTimersByTimeAsync(5_000)]);
-  expect(watchesBefore).toBe(2 * atOnce);
-});
-
-test("etcd's keep-alive stream leaves before the watches when it has just renewed", async () => {
+test("etcd's keep-alive stream leaves before the watches", async () => {
   const { core, server } = await serve();
   const listen = { host: "127.0.0.1", port: 0 };
   const client = new EtcdClient(
