@@ -5,7 +5,7 @@ import { expectShown, openPage, useBrowser } from "./browser.ts";
 useBrowser();
 const getCluster = TestCluster.forFile({ size: 1 });
 
-test("a response that a newer one has overtaken changes nothing on the page", async (context) => {
+test("a late response does not hide a change that came while it was on its way", async (context) => {
   const page = await openPage(context);
   const member = getCluster().member("n1");
   const register = (id: string) =>
@@ -18,25 +18,27 @@ test("a response that a newer one has overtaken changes nothing on the page", as
   await page.goto(`${member.clientUrl}/#/history/default/removals`);
   await page.getByRole("button", { name: "Show all events" }).click();
   await expectShown(page.getByRole("link", { name: "web/a1" }));
-  // Keeps the next response until `deliver` is called, which resolves when the page has drawn again.
-  await page.evaluate(`{
-    const plain = fetch;
-    window.fetch = async (...request) => {
-      if (!request[0].includes("/v1/history")) return plain(...request);
-      window.fetch = plain;
-      const body = await (await plain(...request)).json();
-      await new Promise((resolve) => {
-        window.deliver = () => (resolve(), new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn))));
-      });
-      return { ok: true, json: async () => body };
-    };
-  }`);
+  const [answered, delivered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  await page.route(
+    /\/v1\/history/,
+    async (route) => {
+      const response = await route.fetch();
+      answered.resolve();
+      await delivered.promise;
+      await route.fulfill({ response });
+    },
+    { times: 1 },
+  );
   await register("a2");
-  await expect.poll(() => page.evaluate(`"deliver" in window`), { timeout: 30_000 }).toBe(true);
+  await answered.promise;
   await register("a3");
+  delivered.resolve();
   await expectShown(page.getByRole("link", { name: "web/a3" }));
-  await page.evaluate("deliver()");
-  expect(await page.getByRole("link", { name: "web/a3" }).count()).toBe(1);
+  expect(await page.getByRole("link", { name: /^web\/a/ }).allTextContents()).toEqual([
+    "web/a3",
+    "web/a2",
+    "web/a1",
+  ]);
 });
 
 test.for([
