@@ -170,6 +170,13 @@ export function grantsJson(grants: readonly Grant[]): GrantsJson {
   return Object.fromEntries(byRight.filter(([, selectors]) => selectors.length > 0));
 }
 
+/** Their order and repeats do not count. */
+export function areSameGrants(left: readonly Grant[], right: readonly Grant[]): boolean {
+  const wordsOf = (grants: readonly Grant[]) =>
+    new Set(grants.map((one) => `${one.right} ${selectorOf(one)}`));
+  return wordsOf(left).symmetricDifference(wordsOf(right)).size === 0;
+}
+
 /** The inverse of `grantsJson`. Null if the value is not valid. */
 export function parseGrants(value: unknown): readonly Grant[] | null {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return null;

@@ -1,12 +1,13 @@
 /** Applies the commands on tokens, logins and quotas. */
 
-import { defaultNamespaceOf, type Grant } from "../../base/lib/access-token.ts";
+import { areSameGrants, defaultNamespaceOf, type Grant } from "../../base/lib/access-token.ts";
 import { anonymousName, needsToken } from "../../base/lib/anonymous.ts";
 import { hasAtMost } from "../../base/lib/characters.ts";
 import { compareText, isName, nameRule } from "../../base/lib/names.ts";
 import { isWhole } from "../registry/declaration.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { hasLimit, type Quotas } from "../common/quotas.ts";
+import { codedFailure } from "../common/wording.ts";
 import {
   administrationLimits,
   type AddLogin,
@@ -90,7 +91,10 @@ function rotateToken(context: Context, token: Token, { digest, overlapMs }: Rota
 
 function changeToken(context: Context, token: Token, change: ChangeToken): Failure | null {
   const { tokens, at } = context;
-  const { lifetime, endsPrevious } = change;
+  const { lifetime, endsPrevious, ifGrants = token.grants } = change;
+  // A client that has lost the response may send its change again.
+  if (![ifGrants, change.grants].some((one) => one !== null && areSameGrants(one, token.grants)))
+    return codedFailure("otherGrants", [token.name]);
   const grants = change.grants ?? token.grants;
   const fault = grantsFault(grants) ?? durationFault(lifetime?.ms ?? null);
   if (fault !== null) return fault;

@@ -7,6 +7,7 @@ import { kindOfAction } from "../../base/lib/audit.ts";
 import type { ChangedRecords } from "../common/records.ts";
 import { isInForce } from "../common/versions.ts";
 import { crowdedQueueBefore8 } from "../legacy/administration/audit-before-8.ts";
+import { auditSearch, isAmongMany } from "./audit-search.ts";
 import { AuditBlock, SingleAuditEntry, type AuditRecord } from "./audit-records.ts";
 import type { Origin, Sender } from "../common/shared-state.ts";
 import { administrationLimits } from "./commands.ts";
@@ -116,9 +117,9 @@ export class AuditTrail {
 
   /** The newest first. */
   select(query: AuditQuery): readonly AuditEntry[] {
-    const found: AuditEntry[] = [];
+    const [found, hasWords] = [[] as AuditEntry[], auditSearch(query.search ?? "")];
     for (const queue of this.#pools.values().flatMap(({ byToken }) => byToken.values()))
-      for (const { entry } of queue.values()) if (matches(entry, query)) found.push(entry);
+      for (const { entry } of queue.values()) if (matches(entry, query) && hasWords(entry)) found.push(entry);
     return found.sort((left, right) => right.sequence - left.sequence).slice(0, query.limit);
   }
 
@@ -164,11 +165,4 @@ function matches(entry: AuditEntry, { kind, by, subject, before = Infinity, isSh
     (subject === undefined || entry.subject.includes(subject) || isAmongMany(subject, entry.subject)) &&
     (isShown?.(entry) ?? true)
   );
-}
-
-/** Whether an entry for many keys, such as `etcd:/jobs/*`, covers this key. The store may be left out. */
-function isAmongMany(key: string, subject: string): boolean {
-  if (!subject.endsWith("*")) return false;
-  const prefix = subject.slice(0, -1);
-  return key.startsWith(prefix) || key.startsWith(prefix.replace(/^[a-z]+:/, ""));
 }

@@ -15,8 +15,9 @@ export function administrationFields(command: AdministrationCommand): readonly u
     case "rotateToken":
       return [command.name, command.digest, command.overlapMs];
     case "changeToken": {
-      const { name, grants, lifetime, endsPrevious } = command;
-      return [name, grants && grants.map(grantFields), lifetime && [lifetime.ms], endsPrevious];
+      const { name, grants, lifetime, endsPrevious, ifGrants } = command;
+      const expected = ifGrants === undefined ? [] : [ifGrants.map(grantFields)];
+      return [name, grants && grants.map(grantFields), lifetime && [lifetime.ms], endsPrevious, ...expected];
     }
     case "removeToken":
       return [command.name];
@@ -61,6 +62,7 @@ export function readAdministration(
         grants: fields.nestedOrNull("grants", readGrants),
         lifetime: fields.nestedOrNull("lifetime", (lifetime) => ({ ms: lifetime.integerOrNull() })),
         endsPrevious: fields.boolean(),
+        ...(fields.hasMore() && { ifGrants: fields.nested("ifGrants", readGrants) }),
       };
     case "removeToken":
       return { kind, name: fields.text() };

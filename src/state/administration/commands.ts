@@ -63,6 +63,8 @@ export interface ChangeToken {
   readonly lifetime: { readonly ms: number | null } | null;
   /** Ends the overlap of the last rotation. */
   readonly endsPrevious: boolean;
+  /** It is refused unless the token has these grants, or the new ones already. */
+  readonly ifGrants?: readonly Grant[];
 }
 
 export interface RemoveToken {

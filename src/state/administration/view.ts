@@ -101,6 +101,8 @@ export interface AuditQuery {
   readonly by?: string | undefined;
   /** A part of the subject. */
   readonly subject?: string | undefined;
+  /** Words that the entry must have. See `auditSearch`. */
+  readonly search?: string | undefined;
   /** Only entries with a lower sequence. */
   readonly before?: number | undefined;
   readonly isShown?: (entry: AuditEntry) => boolean;

@@ -166,6 +166,8 @@ export const ruleVersions = {
 
   /** As `barrier`, for releases 1.2.0 to 1.4.0. */
   fifthBarrier: 11,
+  /** A change of a token may name the grants that it expects to replace. */
+  expectedGrants: 11,
   /** An operator's drain says when it ends, and drains and overrides pass to the next instance at the address. */
   lastingDecisions: 11,
   /** The leader of an election who is deregistered by somebody else keeps its id taken until its lease ends. */

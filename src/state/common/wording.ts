@@ -16,6 +16,10 @@ const failures = {
       `an operator has drained ${id} in service ${service}, so this request cannot put it back into use; ` +
       "run `rollcall undrain` of release 2.0 or later, or send DELETE to the path of its drain",
   },
+  otherGrants: {
+    code: "precondition_failed",
+    inWords: (token) => `somebody has changed the grants of ${token} meanwhile, so nothing was changed`,
+  },
   tooManyDeletes: {
     code: "too_large",
     inWords: (limit) => `the transaction deletes more than ${limit} keys; delete them in parts`,

@@ -8,6 +8,7 @@ type Needs<Of> = { readonly [Name in Rule]?: (command: Of) => boolean };
 
 /** Only the rules after `sharedVersion`. */
 const needs: { readonly [Kind in CommandKind]?: Needs<Extract<Command, { kind: Kind }>> } = {
+  changeToken: { expectedGrants: ({ ifGrants }) => ifGrants !== undefined },
   patch: { lastingDecisions: ({ changes }) => changes.drainedUntil !== undefined },
   deregister: { reasonsToLeave: ({ reason }) => reason !== undefined },
   reportChecks: { heartbeatsOfLiving: ({ unlessCritical }) => unlessCritical === true },

@@ -6,6 +6,7 @@ import type { Json } from "../../../src/api/types.ts";
 import { accessRights, type AccessRight, type AccessToken } from "../../../src/base/lib/access-token.ts";
 import { RollcallError } from "../../../src/base/lib/errors.ts";
 import { silentLogger, type LogFields, type Logger } from "../../../src/base/observability/logger.ts";
+import { storeEndpoints } from "../../../src/protocols/native/endpoints.ts";
 import { unknownStaleMs } from "../../../src/serving/member.ts";
 import { policies } from "../../../src/serving/policy.ts";
 import { RefusalLog } from "../../../src/serving/access/refusals.ts";
@@ -39,7 +40,7 @@ async function secured(): Promise<Secured> {
   const logged: LogFields[] = [];
   const log = (fields: LogFields, line: string): void => void logged.push({ line, ...fields });
   const logger = { ...silentLogger, info: log, warn: log };
-  const served = await serve({ tokens, logger });
+  const served = await serve({ tokens, logger, gateways: storeEndpoints });
   // The member's wall clock is part of its envelopes.
   vi.useFakeTimers({ toFake: ["Date"], now: 1_760_000_001_000 });
   const as: Secured["as"] = (secret, method, path, body) =>
@@ -90,6 +91,34 @@ test("a stored token has its grants until it is removed, and only its hash is st
   expect(records.join()).toContain(hash("sha256", secret));
   await as("admin", "DELETE", "/v1/tokens/shop");
   expect(await works(secret)).toBe(false);
+});
+
+test("a change with ifGrants does not undo another change, and may be sent twice", async () => {
+  const { as, add } = await secured();
+  await add();
+  const change = (body: object) => as("admin", "PATCH", "/v1/tokens/shop", body);
+  const narrow = { read: ["services:shop-", "keys"] };
+  await change({ grants: narrow });
+  const refused = await change({ grants: { ...shop.grants, check: ["services"] }, ifGrants: shop.grants });
+  expect([refused.status, refused.json.detail]).toEqual([412, expect.stringContaining("grants of shop")]);
+  const wanted = { grants: { read: ["keys"] }, ifGrants: { read: narrow.read.toReversed() } };
+  for (const _ of ["first", "again"]) expect((await change(wanted)).json.grants).toEqual(wanted.grants);
+});
+
+test("the trail is searched by any words of a row, in any case", async () => {
+  const { as, add } = await secured();
+  const secret = await add({ grants: { write: ["keys"] } });
+  await as(secret, "PUT", "/v1/keys/etcd/value?key=shop/flags", { value: "" });
+  await as("admin", "DELETE", "/v1/keys/etcd/value?key=shop/flags");
+  const actions = async (search: string): Promise<string[]> => {
+    const { json } = await as("admin", "GET", `/v1/audit?search=${encodeURIComponent(search)}`);
+    return (json as Json<"auditPage">).entries.map(({ action }) => action);
+  };
+  expect(await actions("Shop/Flags")).toEqual(["key.delete", "key.write"]);
+  expect(await actions("key.delete")).toEqual(["key.delete"]);
+  expect(await actions("by: SHO")).toEqual(["key.write"]);
+  expect(await actions("flags by:adm")).toEqual(["key.delete"]);
+  expect(await actions("flags nothing")).toEqual([]);
 });
 
 test("an operator's token from before the upgrade cannot manage tokens, and a team cannot change its quota", async () => {

@@ -29,13 +29,17 @@ export const administration = {
     lifetimeMs: fc.option(ms),
   }),
   rotateToken: fc.record({ kind: fc.constant("rotateToken" as const), name, digest, overlapMs: ms }),
-  changeToken: fc.record({
-    kind: fc.constant("changeToken" as const),
-    name,
-    grants: fc.option(grants),
-    lifetime: fc.option(fc.record({ ms: fc.option(ms) })),
-    endsPrevious: fc.boolean(),
-  }),
+  changeToken: fc.record(
+    {
+      kind: fc.constant("changeToken" as const),
+      name,
+      grants: fc.option(grants),
+      lifetime: fc.option(fc.record({ ms: fc.option(ms) })),
+      endsPrevious: fc.boolean(),
+      ifGrants: grants,
+    },
+    { requiredKeys: ["kind", "name", "grants", "lifetime", "endsPrevious"] },
+  ),
   removeToken: fc.record({ kind: fc.constant("removeToken" as const), name }),
   addLogin: fc.record(
     {

@@ -18,6 +18,11 @@ export const listAudit: Endpoint = read({
     kind: oneOf(auditKinds).optional().describe("Only entries of this kind."),
     by: text(512).optional().describe("Only entries of this token, or of the person with this id or name."),
     subject: text(512).optional().describe("Only entries whose subject contains this text."),
+    search: text(512)
+      .optional()
+      .describe(
+        "Only entries that have all these words, in any field and any case. `by:WORD` looks only at the author.",
+      ),
     limit: integerParameter(1, 1_000).default(100).describe("The most entries in a page."),
     cursor: pageParameters.cursor,
   },

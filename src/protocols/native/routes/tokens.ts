@@ -68,6 +68,9 @@ const rotation = strict({
 
 const tokenChange = strict({
   grants: grants.optional(),
+  ifGrants: grants
+    .optional()
+    .describe("Change it only if it has these grants now, so that another person's change is not undone."),
   lifetimeMs: lifetimeMs.optional().describe("Counted from now. With null it never expires."),
   endPrevious: z
     .boolean({ error: "must be true or false" })
@@ -151,7 +154,7 @@ export const changeToken: Endpoint = write({
   params: { name },
   body: body(tokenChange),
   responses: [{ status: 200, description: "The token.", schema: token }],
-  errors: ["not_found", "conflict"],
+  errors: ["not_found", "conflict", "precondition_failed"],
   handle: async ({ caller, params, body: change, write: submit }) => {
     mustNotBeOnlyInFile(caller, params.name);
     await submit({
@@ -160,6 +163,7 @@ export const changeToken: Endpoint = write({
       grants: change.grants === undefined ? null : typedGrants(change.grants),
       lifetime: change.lifetimeMs === undefined ? null : { ms: change.lifetimeMs },
       endsPrevious: change.endPrevious ?? false,
+      ...(change.ifGrants !== undefined && { ifGrants: typedGrants(change.ifGrants) }),
     });
     return json(200, stored(caller, params.name));
   },
