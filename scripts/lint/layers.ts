@@ -19,6 +19,8 @@ const consolePackages = [
   "preact",
   "preact/hooks",
   "@tanstack/preact-query",
+  "@noble/hashes/sha2.js",
+  "@noble/hashes/utils.js",
   "diff",
   "virtual:manual",
   "@codemirror/commands",

@@ -59,6 +59,8 @@ export interface Request {
   /** Sent as JSON, unless it is a Blob. */
   readonly body?: unknown;
   readonly accept?: string;
+  /** With the same key, a repeated write gets the first result. */
+  readonly idempotencyKey?: string;
   readonly signal?: AbortSignal;
   /** Shown instead of the token of this tab. Null: none. */
   readonly secret?: string | null | undefined;
@@ -70,6 +72,7 @@ export async function send(path: string, request: Request = {}): Promise<Respons
   const signal = request.signal ?? AbortSignal.timeout(responseMsMax);
   const headers = new Headers({ accept, [consoleHeader]: "1" });
   if (secret !== null) headers.set("authorization", `Bearer ${secret}`);
+  if (request.idempotencyKey !== undefined) headers.set("idempotency-key", request.idempotencyKey);
   if (body !== undefined) headers.set("content-type", body instanceof Blob ? body.type : "application/json");
   let response: Response;
   try {

@@ -2,6 +2,7 @@
 
 import type { AccessRight, ResourceKind } from "../base/lib/access-token.ts";
 import { token, type ApiError } from "./api.ts";
+import type { NewSecret } from "./access/new-secret.ts";
 import { Live } from "./live.ts";
 import { Session, type Failure } from "./session.ts";
 import { isOfCluster, isOfServices, readRoute, writeRoute, type Route } from "./route.ts";
@@ -21,6 +22,8 @@ export class App {
   isLoggingIn = false;
   /** Why a sign-in failed, or what became of the login. */
   notice: string | null = null;
+  /** A secret that the user has not dismissed yet. It outlasts the page, and the token of this tab. */
+  newSecret: NewSecret | null = null;
   readonly #draw: () => void;
   #drawnMs = 0;
   /** How far each view was scrolled when it was left, by its address. */
@@ -66,6 +69,19 @@ export class App {
   get failures(): readonly Failure[] {
     const ofWatch = isOfServices(this.route.page) ? this.live.failure : null;
     return [...(ofWatch === null ? [] : [ofWatch]), ...this.session.failures];
+  }
+
+  /** The member has accepted this secret. */
+  logIn(secret: string): void {
+    token.set(secret);
+    this.isLoggingIn = false;
+    this.reconnect();
+    this.tell(null);
+  }
+
+  showSecret(secret: NewSecret | null): void {
+    this.newSecret = secret;
+    this.draw();
   }
 
   /** Shows the notice above every page. Null removes it. */

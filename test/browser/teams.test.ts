@@ -76,9 +76,10 @@ test("an administrator creates, changes, rotates and revokes a token, and the au
 
   await page.getByRole("link", { name: "shop" }).click();
   await page.getByRole("textbox", { name: "write" }).fill("keys:pay/");
-  await click("Save the grants");
+  await click("Save");
   await expectShown(page.getByText(/^Saved/));
   await page.getByLabel("After a rotation").selectOption("no longer (after a leak)");
+  page.once("dialog", (question) => void question.accept());
   await click("Rotate");
   const second = await shownSecret();
   expect([await writeKey(first, "pay/a"), await writeKey(second, "pay/a")]).toEqual([401, 200]);

@@ -1,16 +1,15 @@
 /** Dialogs for stored tokens: a new one, and changing, rotating and revoking one. */
 
 import { useState } from "preact/hooks";
-import type { Json, TokenJson } from "../../api/types.ts";
-import { accessRights, type AccessRight, type GrantsJson } from "../../base/lib/access-token.ts";
+import type { TokenJson } from "../../api/types.ts";
+import { areSameGrants, parseSelectors, typedGrants, type GrantsJson } from "../../base/lib/access-token.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { ask } from "../api.ts";
-import { Code } from "../components/code.tsx";
+import type { App } from "../app.ts";
 import { FormDialog, TextField, useRequests } from "../components/form-dialog.tsx";
-
-export function grantLines(grants: GrantsJson): readonly string[] {
-  return Object.entries(grants).map(([right, selectors]) => `${right} ${selectors.join(", ")}`);
-}
+import { mayDiscard } from "../editor/unsaved.ts";
+import { GrantFields, grantLines, grantsOf, typedOf, type Typed } from "./grant-fields.tsx";
+import { makeSecret, type NewSecret } from "./new-secret.ts";
 
 export function expiryInWords({ expiresAt, expired, previousExpiresAt }: TokenJson): string {
   const left = (at: string): string => timeInWords(Math.max(0, Date.parse(at) - Date.now()));
@@ -31,17 +30,18 @@ const lifetimes = {
   "in 90 days": 90 * dayMs,
   "in a year": 365 * dayMs,
 };
+const newLifetimes = { "as before": undefined, ...lifetimes };
 const overlaps = { "for a day": dayMs, "for an hour": hourMs, "no longer (after a leak)": 0 };
 
-export function NewTokenDialog({ onClose }: { readonly onClose: () => void }) {
+export function NewTokenDialog({ app, onClose }: { readonly app: App; readonly onClose: () => void }) {
   const requests = useRequests();
   const [name, setName] = useState("");
-  const [typed, setTyped] = useState(typedOf({ read: ["services"] }));
+  const [typed, setTyped] = useState(typedOf({}));
   const [lifetime, setLifetime] = useState<keyof typeof lifetimes>("never");
-  const [secret, setSecret] = useState<string | null>(null);
   const create = async (): Promise<void> => {
     const body = { name, grants: grantsOf(typed), lifetimeMs: lifetimes[lifetime] };
-    setSecret((await ask<Json<"tokenWithSecret">>("/v1/tokens", { method: "POST", body })).token!);
+    await makeSecret(name, { path: "/v1/tokens", body }, (made) => app.showSecret(made));
+    onClose();
   };
   return (
     <FormDialog
@@ -49,113 +49,140 @@ export function NewTokenDialog({ onClose }: { readonly onClose: () => void }) {
       requests={requests}
       onSubmit={create}
       onClose={onClose}
-      buttons={secret === null && <button class="primary">Create</button>}
+      buttons={<button class="primary">Create</button>}
     >
-      {secret !== null ? (
-        <Secret name={name} secret={secret} />
-      ) : (
-        <>
-          <TextField label="Name, shown in the history and the audit trail" value={name} onInput={setName} />
-          <GrantFields typed={typed} onInput={setTyped} />
-          <Choice label="Expires" choices={lifetimes} value={lifetime} onChange={setLifetime} />
-        </>
-      )}
+      <TextField label="Name, shown in the history and the audit trail" value={name} onInput={setName} />
+      <GrantFields typed={typed} onInput={setTyped} />
+      <Choice label="Expires" choices={lifetimes} value={lifetime} onChange={setLifetime} />
     </FormDialog>
   );
 }
 
+/** What the user has typed, and the grants that the dialog showed when they began. */
+interface Draft {
+  readonly typed: Typed;
+  readonly seen: GrantsJson;
+}
+
+/** `token` is as the list has it now. */
 export function TokenDialog(props: {
+  readonly app: App;
   readonly token: TokenJson;
-  readonly onChange: () => void;
+  readonly refresh: () => void;
   readonly onClose: () => void;
 }) {
-  const { token, onChange, onClose } = props;
-  const path = `/v1/tokens/${encodeURIComponent(token.name)}`;
+  const { app, refresh, onClose } = props;
+  // The response to a change is newer than the list, until the list changes too.
+  const [changed, setChanged] = useState<{ readonly from: TokenJson; readonly to: TokenJson } | null>(null);
+  const token = changed?.from === props.token ? changed.to : props.token;
+  const { name } = token;
+  const path = `/v1/tokens/${encodeURIComponent(name)}`;
   const requests = useRequests();
-  const [typed, setTyped] = useState(typedOf(token.grants));
+  const [draft, setDraft] = useState<Draft | null>(null);
+  const [lifetime, setLifetime] = useState<keyof typeof newLifetimes>("as before");
   const [overlap, setOverlap] = useState<keyof typeof overlaps>("for a day");
-  const [secret, setSecret] = useState<string | null>(null);
+  const hasOtherGrants = draft !== null && !isSame(grantsOf(draft.typed), token.grants);
+  const isConflict = hasOtherGrants && !isSame(draft.seen, token.grants);
+  const isChanged = hasOtherGrants || lifetime !== "as before";
 
+  const change = async (body: object): Promise<TokenJson> => {
+    const to = await ask<TokenJson>(path, { method: "PATCH", body }).finally(refresh);
+    setChanged({ from: props.token, to });
+    return to;
+  };
   const save = async (): Promise<string> => {
-    const saved = await ask<TokenJson>(path, { method: "PATCH", body: { grants: grantsOf(typed) } });
+    const grants = hasOtherGrants && { grants: grantsOf(draft.typed), ifGrants: token.grants };
+    const saved = await change({ ...grants, lifetimeMs: newLifetimes[lifetime] });
     // The user may have typed on during the request.
-    setTyped((now) => (now === typed ? typedOf(saved.grants) : now));
-    onChange();
-    return "Saved. Its clients reconnect with the new grants.";
+    setDraft((now) => (now === null || now === draft ? null : { ...now, seen: saved.grants }));
+    setLifetime("as before");
+    return hasOtherGrants ? "Saved. Its clients have the new grants at once." : "Saved.";
+  };
+  const endPrevious = async (): Promise<string | void> => {
+    if (!confirm(`End the previous secret of ${name}? Programs that still use it are refused.`)) return;
+    await change({ endPrevious: true });
+    return "The previous secret has ended.";
   };
   const rotate = async (): Promise<void> => {
-    const body = { overlapMs: overlaps[overlap] };
-    setSecret((await ask<Json<"tokenWithSecret">>(`${path}/rotate`, { method: "POST", body })).token!);
+    if (!mayDiscard() || !confirm(`Give ${name} a new secret? The present one works ${overlap}.`)) return;
+    const { access } = app.session;
+    const show = (made: NewSecret): void => {
+      app.showSecret(made);
+      if (made.repeat === null && access?.name === name && access.login === undefined) app.logIn(made.secret);
+    };
+    await makeSecret(name, { path: `${path}/rotate`, body: { overlapMs: overlaps[overlap] } }, show);
+    onClose();
   };
   const revoke = async (): Promise<void> => {
-    if (!confirm(`Revoke ${token.name}? Its watches and connections end at once.`)) return;
+    if (!confirm(`Revoke ${name}? Its watches and connections end at once.`)) return;
     await ask(path, { method: "DELETE" });
     onClose();
   };
-  const isChanged = JSON.stringify(grantsOf(typed)) !== JSON.stringify(grantsOf(typedOf(token.grants)));
-  const buttons = (
-    <>
-      <button type="button" onClick={() => requests.run(revoke)}>
-        Revoke
-      </button>
-      <button type="button" onClick={() => requests.run(rotate)}>
-        Rotate
-      </button>
-      {isChanged && <button class="primary">Save the grants</button>}
-    </>
+  const button = (title: string, work: () => Promise<string | void>) => (
+    <button type="button" onClick={() => requests.run(work)}>
+      {title}
+    </button>
   );
   return (
     <FormDialog
-      title={token.name}
-      isUnsaved={isChanged && secret === null}
+      title={name}
+      isUnsaved={isChanged}
       requests={requests}
-      onSubmit={save}
+      onSubmit={async () => (isChanged && !isConflict ? save() : "")}
       onClose={onClose}
-      buttons={secret === null && buttons}
+      buttons={
+        isConflict ? (
+          <>
+            {button("Replace theirs with mine", save)}
+            {button("Take theirs", async () => setDraft(null))}
+          </>
+        ) : (
+          <>
+            {button("Revoke", revoke)}
+            {button("Rotate", rotate)}
+            {isChanged && <button class="primary">Save</button>}
+          </>
+        )
+      }
     >
-      {secret !== null ? (
-        <Secret name={token.name} secret={secret} />
-      ) : (
-        <>
-          <GrantFields typed={typed} onInput={setTyped} />
-          <Choice
-            label="After a rotation, the present secret works"
-            choices={overlaps}
-            value={overlap}
-            onChange={setOverlap}
-          />
-        </>
-      )}
+      <p class="state quiet">
+        Valid: {expiryInWords(token)}.{" "}
+        {token.previousExpiresAt !== null && button("End the previous secret", endPrevious)}
+      </p>
+      {isConflict && <TheirChange before={draft.seen} now={token.grants} />}
+      <GrantFields
+        typed={draft?.typed ?? typedOf(token.grants)}
+        onInput={(typed) => setDraft({ typed, seen: hasOtherGrants ? draft.seen : token.grants })}
+      />
+      <Choice label="Expires" choices={newLifetimes} value={lifetime} onChange={setLifetime} />
+      <Choice
+        label="After a rotation, the present secret works"
+        choices={overlaps}
+        value={overlap}
+        onChange={setOverlap}
+      />
     </FormDialog>
   );
 }
 
-function Secret({ name, secret }: { readonly name: string; readonly secret: string }) {
+function TheirChange({ before, now }: { readonly before: GrantsJson; readonly now: GrantsJson }) {
   return (
-    <>
-      <p class="state">This is the secret of {name}. Copy it now: it is not shown again.</p>
-      <Code text={secret} />
-    </>
+    <div class="problem" role="alert">
+      <div>
+        <p>
+          <strong>Somebody else has changed the grants.</strong> Your edit is in the fields below.
+        </p>
+        <p>You began with: {grantLines(before).join("; ")}</p>
+        <p>They are now: {grantLines(now).join("; ")}</p>
+      </div>
+    </div>
   );
 }
 
-/** For each right, its resources, one a line. */
-type Typed = Readonly<Record<AccessRight, string>>;
-
-function typedOf(grants: GrantsJson): Typed {
-  return Object.fromEntries(accessRights.map((right) => [right, grants[right]?.join("\n") ?? ""])) as Typed;
-}
-
-function grantsOf(typed: Typed): GrantsJson {
-  return Object.fromEntries(
-    accessRights.map((right) => [
-      right,
-      typed[right]
-        .split("\n")
-        .map((line) => line.trim())
-        .filter(Boolean),
-    ]),
-  );
+/** A text that is no grant makes them differ, so that saving says what is wrong with it. */
+function isSame(left: GrantsJson, right: GrantsJson): boolean {
+  const isValid = Object.values(left).every((texts) => texts.every((text) => parseSelectors(text) !== null));
+  return isValid && areSameGrants(typedGrants(left), typedGrants(right));
 }
 
 function Choice<Name extends string>(props: {
@@ -174,56 +201,5 @@ function Choice<Name extends string>(props: {
         ))}
       </select>
     </label>
-  );
-}
-
-const rightsInWords: Readonly<Record<AccessRight, { readonly allows: string; readonly example: string }>> = {
-  read: { allows: "Discover, list and watch.", example: "services" },
-  write: {
-    allows: "Register, drain and deregister instances. Change keys and configurations.",
-    example: "services:shop-",
-  },
-  operate: {
-    allows: "Override instances and split traffic. On cluster: members, backups and quotas.",
-    example: "services:shop-",
-  },
-  check: { allows: "Declare health checks for which members open connections.", example: "services:shop-" },
-  admin: { allows: "On cluster: create, change and revoke tokens, with any grants.", example: "cluster" },
-};
-
-function GrantFields({
-  typed,
-  onInput,
-}: {
-  readonly typed: Typed;
-  readonly onInput: (typed: Typed) => void;
-}) {
-  return (
-    <fieldset class="grants">
-      <legend>
-        For each right, list what it covers: <code>services</code>, <code>keys</code>,{" "}
-        <code>configurations</code> or <code>cluster</code>, one per line. A prefix follows a colon, as in{" "}
-        <code>keys:shop/</code>. A namespace comes first, as in <code>team-a/services</code>. Leave a field
-        empty to withhold the right.
-      </legend>
-      {accessRights.map((right) => (
-        <div key={right}>
-          <label for={`grant-${right}`}>{right}</label>
-          <textarea
-            id={`grant-${right}`}
-            aria-describedby={`allows-${right}`}
-            class="mono"
-            spellcheck={false}
-            rows={typed[right].split("\n").length}
-            placeholder={`none. Example: ${rightsInWords[right].example}`}
-            value={typed[right]}
-            onInput={({ currentTarget }) => onInput({ ...typed, [right]: currentTarget.value })}
-          />
-          <small id={`allows-${right}`} class="quiet">
-            {rightsInWords[right].allows}
-          </small>
-        </div>
-      ))}
-    </fieldset>
   );
 }

@@ -13,17 +13,12 @@ import { Search } from "./search.tsx";
 export function AuditPage({ app }: { readonly app: App }) {
   const { search, item } = app.route;
   const kind = auditKinds.find((one) => one === item[0]);
-  const byPattern = /(?:^|\s)by:(\S+)/;
-  const filter = {
-    kind,
-    by: byPattern.exec(search)?.[1],
-    subject: search.replace(byPattern, "").trim() || undefined,
-  };
+  const filter = { kind, search: search.trim() || undefined };
   return (
     <>
       <h1>Audit trail</h1>
       <div class="tools">
-        <Search app={app} label="Search the audit trail" placeholder="Search by subject, or by:NAME" />
+        <Search app={app} label="Search the audit trail" placeholder="Search for any words, or by:NAME" />
         <select
           aria-label="Kind"
           value={kind ?? ""}

@@ -3,7 +3,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
 import { cleanToken } from "../../base/lib/access-token.ts";
-import { ApiError, ask, token } from "../api.ts";
+import { ApiError, ask } from "../api.ts";
 import type { App } from "../app.ts";
 import { Status, useRequests } from "../components/form-dialog.tsx";
 import { beginSignIn } from "../access/sign-in.ts";
@@ -26,10 +26,7 @@ export function LoginPage({ app }: { readonly app: App }) {
         detail: "This is not a token. A token is one word, without spaces and without quotes around it.",
       });
     await ask("/v1/whoami", { secret });
-    token.set(secret);
-    app.isLoggingIn = false;
-    app.reconnect();
-    app.tell(null);
+    app.logIn(secret);
   };
   const enter = (event: Event): void => {
     event.preventDefault();

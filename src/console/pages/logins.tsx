@@ -27,10 +27,12 @@ export function LoginsPage({ app }: { readonly app: App }) {
   );
   const requests = useRequests();
   const end = async ({ id, name }: Person): Promise<string> => {
-    if (!confirm(`End all logins of ${name}? Their watches and connections end at once.`)) return "";
+    // Two people may have the same name.
+    const who = id === name ? name : `${name} (${id})`;
+    if (!confirm(`End all logins of ${who}? Their watches and connections end at once.`)) return "";
     await ask(`/v1/logins/${encodeURIComponent(id)}`, { method: "DELETE" });
     refresh();
-    return `The logins of ${name} have ended.`;
+    return `The logins of ${who} have ended.`;
   };
   return (
     <>

@@ -6,6 +6,7 @@ import { needsAttention } from "../../api/diagnosis/verdict.ts";
 import { grantKinds } from "../../base/lib/access-token.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import { Account } from "../access/account.tsx";
+import { SecretDialog } from "../access/secret-dialog.tsx";
 import type { App } from "../app.ts";
 import { Banner, Notice } from "../cluster/banner.tsx";
 import { oldDataInWords, problemsOfCluster } from "../cluster/cluster-state.ts";
@@ -50,12 +51,15 @@ export function Shell({ app }: { readonly app: App }) {
   const { session, failures } = app;
   const oldData = app.route.page === "manual" ? null : oldDataInWords(failures, session.staleMs, Date.now());
   return (
-    // A hook keeps the cache of its first drawing, so another session needs other components.
-    <QueryClientProvider key={session} client={session.queries}>
-      <OldDataContext value={oldData}>
-        <Frame app={app} isOld={oldData !== null} />
-      </OldDataContext>
-    </QueryClientProvider>
+    <>
+      {/* A hook keeps the cache of its first drawing, so another session needs other components. */}
+      <QueryClientProvider key={session} client={session.queries}>
+        <OldDataContext value={oldData}>
+          <Frame app={app} isOld={oldData !== null} />
+        </OldDataContext>
+      </QueryClientProvider>
+      {app.newSecret !== null && <SecretDialog app={app} made={app.newSecret} />}
+    </>
   );
 }
 

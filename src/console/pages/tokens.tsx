@@ -6,7 +6,8 @@ import { manualAddress } from "../../base/lib/manual.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { writeRoute } from "../route.ts";
-import { expiryInWords, grantLines, NewTokenDialog, TokenDialog } from "../access/token-dialog.tsx";
+import { grantLines } from "../access/grant-fields.tsx";
+import { expiryInWords, NewTokenDialog, TokenDialog } from "../access/token-dialog.tsx";
 import { useList } from "../use-response.ts";
 import { Search } from "./search.tsx";
 
@@ -40,6 +41,11 @@ export function TokensPage({ app }: { readonly app: App }) {
         )}
       </div>
       {error !== null && <p class="progress failed">{error.message}</p>}
+      {response !== null && item[0] !== undefined && opened === undefined && (
+        <p role="alert" class="progress failed">
+          There is no stored token {item[0]}. Somebody may have revoked it.
+        </p>
+      )}
       {found !== undefined && (
         <table class="list">
           <thead>
@@ -79,9 +85,9 @@ export function TokensPage({ app }: { readonly app: App }) {
         <a href={manualAddress("teams", "grants")}>How grants work</a>
       </p>
       {opened !== undefined && (
-        <TokenDialog key={opened.name} token={opened} onChange={refresh} onClose={close} />
+        <TokenDialog key={opened.name} app={app} token={opened} refresh={refresh} onClose={close} />
       )}
-      {isNew && <NewTokenDialog onClose={close} />}
+      {isNew && <NewTokenDialog app={app} onClose={close} />}
     </>
   );
 }
