@@ -8,6 +8,7 @@ import { readLimits } from "../../src/protocols/common/read-budget.ts";
 import { keptMs as changedNamesMs } from "../../src/protocols/etcd/changed-names.ts";
 import { keptMs as pastEventsMs } from "../../src/protocols/native/watch/past-events.ts";
 import { bodyCounts } from "../../src/protocols/consul/translation/definition-fields.ts";
+import { lastListLimits } from "../../src/protocols/zookeeper/child-names.ts";
 import { uncountedBytes } from "../../src/protocols/zookeeper/output.ts";
 import { keyspaceLimits as keys } from "../../src/state/keyspace/limits.ts";
 import { nameRule, serviceNameRule } from "../../src/base/lib/names.ts";
@@ -218,6 +219,11 @@ const local = [
     "The response cache for lists, snapshots for watches, and reads of keys",
     `${size(responseCacheBytesMax)}. Reads of keys may use ${size(responseCacheBytesMax * keysShare)} of it`,
     "serving/reads/response-cache.ts",
+  ],
+  [
+    "The last long lists of ZooKeeper children, from which the next ones are copied",
+    `${size(lastListLimits.bytes)}, and the nodes in them that were deleted since. They go after ${time(lastListLimits.keptMs)}`,
+    "protocols/zookeeper/child-names.ts",
   ],
   ["Long lists that wait to be built", count(longJobsMax), "serving/overload/long-work.ts"],
   [

@@ -6,6 +6,7 @@ import type { ReadBudget } from "../common/read-budget.ts";
 import { ResponseCache } from "../../serving/reads/response-cache.ts";
 import { hasPermission, permissions, shownAccessList, writeAccessList } from "./access-lists.ts";
 import { ChildChanges } from "./child-changes.ts";
+import { ChildNames } from "./child-names.ts";
 import type { Client } from "./client.ts";
 import { ZooKeeperError } from "./errors.ts";
 import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
@@ -124,7 +125,7 @@ function encodeChildren(
 ): Uint8Array {
   const writer = new JuteWriter();
   const isVisible = caller.rights.isLimited ? (child: Key): boolean => seesNode(caller, child) : null;
-  budget.visited(writeChildren(writer, registry, path, isVisible));
+  budget.visited(writeChildren(writer, caller.core.shared(ChildNames), registry, path, isVisible));
   if (operation === operations.getChildren2) writeStat(writer, registry, node, node.value.length);
   return writer.bytes();
 }

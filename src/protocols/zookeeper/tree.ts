@@ -14,6 +14,7 @@ import {
 import type { LeaseState } from "../../state/keyspace/view.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { readKeys, unstored } from "../common/keys/consumer-keys.ts";
+import type { ChildNames } from "./child-names.ts";
 import { ZooKeeperError } from "./errors.ts";
 import type { JuteWriter } from "../../base/lib/jute.ts";
 
@@ -99,6 +100,7 @@ export function dataOf(registry: MachineView, { name, value, modRevision }: Key)
  */
 export function writeChildren(
   writer: JuteWriter,
+  childNames: ChildNames,
   registry: MachineView,
   path: string,
   isVisible: ((node: Key) => boolean) | null,
@@ -112,8 +114,7 @@ export function writeChildren(
     ...visible(made).map(({ name }) => name.slice(name.lastIndexOf("/") + 1)),
     ...(ownChildren.get(path) ?? []),
   ];
-  // Straight from the keys: a list of their names first takes a third longer for 50,000 children.
-  if (others.length === 0) writer.list(visible(stored), ({ name }) => writer.byteString(name, start));
+  if (others.length === 0) childNames.write(writer, range.name, visible(stored));
   else {
     const names = new Set([...visible(stored).map(({ name }) => name.slice(start)), ...others]);
     writer.list([...names], (name) => writer.byteString(name));

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { JuteReader, JuteWriter } from "../../../src/base/lib/jute.ts";
+import { ChildNames } from "../../../src/protocols/zookeeper/child-names.ts";
 import { writeChildren } from "../../../src/protocols/zookeeper/tree.ts";
 import { nodeName } from "../../../src/state/keyspace/node-names.ts";
 import { put, transaction } from "../../state/keyspace/keys.ts";
@@ -13,7 +14,7 @@ test("children keep names that are not ASCII, and ZooKeeper's own node is listed
   harness.ok(transaction(paths.map((path) => put(nodeName(path), ""))));
   const lists = ["/", "/größe"].map((path) => {
     const writer = new JuteWriter();
-    writeChildren(writer, harness.registry, path, null);
+    writeChildren(writer, new ChildNames(), harness.registry, path, null);
     const reader = new JuteReader(writer.bytes());
     return reader.list(() => reader.text());
   });
