@@ -287,10 +287,12 @@ A member does not return to the size that it had at its start, even if everythin
 | Changes from which a watch resumes | ${size(eventLimits.bytes)} | newer changes replace them. They never expire, so that an idle watch can resume |
 | History, and the other data under ${retention} | the limits there | the times there, or until newer entries replace them |
 | Cached responses | ${size(responseCacheBytesMax)} | ${time(sweepEveryMs)} to ${time(2 * sweepEveryMs)} after their last use |
+| The record of clients | ${size(clientLimits.bytes)} | newer clients replace them, or the member restarts |
 
 Together they fit into the smallest heap that [Sizing](sizing.md#memory) recommends. Node collects garbage late while
-it has room, so the process can be several times as large as its data. \`rollcall_memory_used_bytes\` shows the memory that counts
-towards the member's limit.`;
+it has room, so the process can be several times as large as its data. For example, let ever new services, nodes, leases and
+sessions come and go at full speed. With a heap limit of 4 GiB, an almost empty member then levels off at about 200 MiB of
+heap in use, and about 900 MiB in all. \`rollcall_memory_used_bytes\` shows the memory that counts towards the member's limit.`;
 
 test("src/manual/limits.md has the limits that the code enforces", async () => {
   const adjustable = optionNames.filter((name) => name.endsWith("Max"));
