@@ -4,27 +4,17 @@
  */
 
 import axe from "axe-core";
-import { chromium, type Browser, type Locator, type Page } from "playwright-core";
+import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, type TestContext } from "vitest";
-import { findProgram, needs } from "../support/needs.ts";
-
-const program = findProgram("chromium", "chromium-browser", "google-chrome", "google-chrome-stable");
+import { needs } from "../support/needs.ts";
+import { launch, program } from "./chromium.ts";
 
 let browser: Browser | null = null;
 
 /** To be called once in a test file. */
 export function useBrowser(): void {
   beforeAll(async () => {
-    if (program === undefined) return;
-    browser = await chromium.launch({
-      executablePath: program,
-      args: [
-        // Unlike those of localhost, pages of such a host are not secure over http.
-        "--host-resolver-rules=MAP *.test 127.0.0.1",
-        // The sandbox of Chromium does not work for root.
-        ...(process.getuid?.() === 0 ? ["--no-sandbox"] : []),
-      ],
-    });
+    if (program !== undefined) browser = await launch(program);
   });
   afterAll(() => browser?.close());
 }
@@ -36,7 +26,8 @@ export function useBrowser(): void {
 export async function openPage(test: TestContext, options: { readonly mayFail?: true } = {}): Promise<Page> {
   needs(test, ...(program === undefined ? ["chromium"] : []));
   if (browser === null) throw new Error("this file does not call useBrowser");
-  const view = await browser.newContext({ viewport: { width: 1200, height: 800 } });
+  // The browser does not know the CA of a test.
+  const view = await browser.newContext({ viewport: { width: 1200, height: 800 }, ignoreHTTPSErrors: true });
   const page = await view.newPage();
   // The machine may be busy.
   page.setDefaultTimeout(60_000);

@@ -5,6 +5,7 @@ import type { Page } from "playwright-core";
 import { expect, test, type TestContext } from "vitest";
 import type { Json } from "../../src/api/types.ts";
 import { steadyLeader, TestCluster } from "../support/clusters/cluster.ts";
+import { certificatesFor } from "../support/machine/certificates.ts";
 import { TestIssuer } from "../support/targets/issuer.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 import { checkLayout } from "./layout.ts";
@@ -39,10 +40,7 @@ async function setUp(context: TestContext, size = 1) {
   });
   const url = `http://127.0.0.1:${port}${prefix}/`;
   const issuer = await TestIssuer.start({ consoleUrls: [url] });
-  const flags = cluster.useTokens();
-  const file = flags["auth-tokens-file"]!;
-  const withTokens = JSON.parse(readFileSync(file, "utf8")) as object;
-  writeFileSync(file, JSON.stringify({ ...withTokens, issuers: [issuer.entry({ rules })] }));
+  const flags = withIssuer(cluster, issuer.entry({ rules }));
   for (const member of cluster.members) member.start(flags);
   const leader = cluster.member(await cluster.ready());
 
@@ -60,6 +58,15 @@ async function setUp(context: TestContext, size = 1) {
     );
   await page.goto(url + servicePage);
   return { page, url, cluster, issuer, steps, asAdmin, logins };
+}
+
+/** Returns the flags for the members. */
+function withIssuer(cluster: TestCluster, entry: object): Readonly<Record<string, string>> {
+  const flags = cluster.useTokens();
+  const file = flags["auth-tokens-file"]!;
+  const withTokens = JSON.parse(readFileSync(file, "utf8")) as object;
+  writeFileSync(file, JSON.stringify({ ...withTokens, issuers: [entry] }));
+  return flags;
 }
 
 function click(page: Page, name: string): Promise<void> {
@@ -117,6 +124,53 @@ test("a person signs in at three members, drains an instance, and is named in it
   );
   await checkLayout(page, "audit-person", "instance.drain");
   await expectAccessible(page);
+});
+
+test("a person signs in with TLS to the balancer, the members and the issuer, and the client's secret stays at the members", async (context) => {
+  const page = await openPage(context, { mayFail: true });
+  const { file, of } = certificatesFor("n1", "n2", "n3", "balancer", "issuer");
+  const cluster = await TestCluster.prepare({ flags: steadyLeader });
+  let turn = 0;
+  const port = await startProxy(
+    ({ url = "" }) => ({ port: Number(new URL(cluster.members[turn++ % 3]!.clientUrl).port), path: url }),
+    of("balancer"),
+  );
+  const [url, clientSecret] = [`https://127.0.0.1:${port}/`, "the-secret-of-the-client"];
+  const issuer = await TestIssuer.start({ consoleUrls: [url], clientSecret, tls: of("issuer") });
+  writeFileSync(file("secret"), clientSecret);
+  const signInAt = { consoleUrls: [url], clientSecretFile: file("secret") };
+  const flags = withIssuer(cluster, issuer.entry({ caFile: file("ca.crt"), signIn: signInAt }));
+  for (const member of cluster.members)
+    member.start({
+      ...flags,
+      "tls-cert-file": file(`${member.id}.crt`),
+      "tls-key-file": file(`${member.id}.key`),
+    });
+  const areReady = () =>
+    Promise.all(cluster.members.map(async () => (await page.request.get(`${url}readyz`)).ok()));
+  await expect.poll(areReady, { timeout: 60_000 }).toEqual([true, true, true]);
+  const data = { name: "shop", grants: { write: ["services"] } };
+  await page.request.post(`${url}v1/tokens`, {
+    data,
+    headers: { authorization: `Bearer ${cluster.token}` },
+    failOnStatusCode: true,
+  });
+
+  const seen: string[] = [];
+  await page.route(`${url}v1/{sign-in,login}`, async (route) => {
+    const response = await route.fetch();
+    seen.push(await response.text());
+    await route.fulfill({ response });
+  });
+  await page.goto(url);
+  await signIn(page, "ada");
+  await expectSignedIn(page, "ada");
+  await page.reload();
+  await expectSignedIn(page, "ada");
+  expect(seen.join()).toContain("ada@example.com");
+  expect(seen.join()).not.toContain(clientSecret);
+  await click(page, "Sign out");
+  await expectShown(page.getByRole("button", { name: "Sign in with corp" }));
 });
 
 test("a person whom no rule admits is told which claim did not match", async (context) => {

@@ -6,6 +6,7 @@ import { agentFleet } from "./agent-fleet.ts";
 import { agent } from "./agent.ts";
 import { baseline } from "./baseline.ts";
 import { checks } from "./checks.ts";
+import { consolePages } from "./console-pages.ts";
 import { installDelay, snapshotDelay } from "./event-loop-lag.ts";
 import { killedProvider } from "./killed-provider/killed-provider.ts";
 import { links } from "./links.ts";
@@ -68,6 +69,8 @@ It is 2 if the benchmark could not be run to its end.
                longest turn, at a tenth of the size and at the whole, alone and many at once. Needs openssl
                  --count INSTANCES (25000)  --clients N (64)  --rounds N (3)  --requests REGEXP (all)
                  --shape mixed|many|one|large (mixed)
+  console      how long each page of the console takes until it is usable, from the click and from its data. Needs Chromium
+                 --count INSTANCES (10000, and ten times as many keys in each store)  --rounds N (3)
   links        a link that copies from a second cluster: the first copy, the delay of a change, memory, idle cost
                  --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time
@@ -118,6 +121,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<void>>> = {
   protocols,
   growth: (options) => protocols({ requests: "native", count: "200000", members: "3", ...options }),
   wide,
+  console: consolePages,
   links,
   nacos,
   proxy,

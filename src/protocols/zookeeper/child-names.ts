@@ -54,7 +54,7 @@ function encodeAfter(last: EncodedNames, children: readonly Child[], start: numb
     offset += lengthBytes + last.bytes.readInt32BE(offset);
     next += 1;
   };
-  for (let at = 0; at < children.length; ) {
+  for (let at = 0; at < children.length;) {
     const child = children[at]!;
     const earlier = last.children[next];
     if (earlier === child) {

@@ -129,8 +129,8 @@ function provider(
     clients: [
       {
         client_id: audience,
-        // Only such a client may use any port of a loopback address.
-        application_type: "native",
+        // Only a native client may use any port of a loopback address, and only a web client may use TLS there.
+        application_type: consoleUrls.some((one) => one.startsWith("https://127.")) ? "web" : "native",
         redirect_uris: [...consoleUrls, "http://127.0.0.1/callback"],
         id_token_signed_response_alg: "ES256",
         ...(clientSecret === undefined

@@ -34,19 +34,7 @@ export interface Shape {
 
 /** The instances come last, so that they are among the recent changes. */
 export const shapes: readonly Shape[] = [
-  {
-    name: "mixed",
-    *commands(count) {
-      yield* configurations(count / 2.5);
-      yield* keys(Math.min(4 * count, 100_000));
-      // A fifth is the large service. The others have ten instances each, and a node has about twelve.
-      for (let i = 0; i < count; i += 1) {
-        const name = i % 5 === 0 ? service : `service-${Math.floor(i / 12.5)}`;
-        const machine = i % Math.ceil(count / 12.5);
-        yield instance(i, name, machine === 0 ? node : hostOf(machine));
-      }
-    },
-  },
+  { name: "mixed", commands: (count) => mixed(count, Math.min(4 * count, 100_000)) },
   {
     name: "many services",
     *commands(count) {
@@ -76,6 +64,17 @@ export const shapes: readonly Shape[] = [
     },
   },
 ];
+
+export function* mixed(count: number, keysInEachStore: number): Iterable<Command> {
+  yield* configurations(count / 2.5);
+  yield* keys(keysInEachStore);
+  // A fifth is the large service. The others have ten instances each, and a node has about twelve.
+  for (let i = 0; i < count; i += 1) {
+    const name = i % 5 === 0 ? service : `service-${Math.floor(i / 12.5)}`;
+    const machine = i % Math.ceil(count / 12.5);
+    yield instance(i, name, machine === 0 ? node : hostOf(machine));
+  }
+}
 
 function hostOf(i: number): string {
   return `127.${1 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}`;
