@@ -747,6 +747,23 @@ test("after an upgrade, the time between two outages that 1.1.0 has joined does 
   expect(new LostTime(shop.registry.expiry.troubles, shop.now).between(0, shop.now)).toBe(0);
 });
 
+test.for([
+  ["in the first minute", 110, 130, true],
+  ["from the first minute on", 150, 180, true],
+  ["before the failure", 70, 90, false],
+  ["after the first minute", 161, 180, false],
+] as const)("n1 fails at 100 s, and a provider's own member is overloaded %s", ([, from, to, getsTime]) => {
+  const troubles = [
+    { cause: "member", member: "n1", namespace: null, since: 100_000, lastAt: 200_000 },
+    { cause: "slow", member: "n2", namespace: null, since: from * 1_000, lastAt: to * 1_000 },
+  ] as const;
+  const wait = { kind: "lease", heardAt: 60_000, dueAt: 240_000, ttlMs: 180_000 } as const;
+  const lost = new LostTime(troubles, wait.dueAt);
+  const isDelayedAt = (member: string): boolean =>
+    lost.delayOf({ ...wait, member }, false).until > wait.dueAt;
+  expect([isDelayedAt("n2"), isDelayedAt("n3")]).toEqual([getsTime, false]);
+});
+
 test("a very large silent fleet is judged in parts, which together have every instance (long)", () => {
   const shop = new Shop();
   const all = Array.from({ length: 5_000 }, (_, i) =>

@@ -90,6 +90,19 @@ property("the dead leave on time while all members are short of CPU, also after 
   fleet.passUntilTheDeadHaveLeft();
 });
 
+property("the dead leave on time at a busy member, once another has been down for a minute", (seed) => {
+  const fleet = new Fleet(seed, machines, [kinds.etcd]);
+  const { world, follower: down } = fleet;
+  const busy = fleet.providers.find(({ member }) => member !== down && member !== fleet.leader)!.member;
+  world.crash(down, true);
+  busy.process!.slowDown(120);
+  fleet.pass(70_000);
+  if (!busy.replica!.condition.includes("short_of_cpu")) throw new Error("the member has enough CPU");
+  fleet.lateMsMax = 3_000;
+  fleet.providers.find(({ member }) => member === busy)!.die({ closes: false });
+  fleet.passUntilTheDeadHaveLeft();
+});
+
 property("the dead leave after five minutes if their member stays overloaded", (seed) => {
   const fleet = new Fleet(seed, machines.slice(0, 12), [kinds.etcd]);
   const dead = fleet.providers.find(({ member }) => member !== fleet.leader)!;

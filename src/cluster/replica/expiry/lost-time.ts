@@ -91,12 +91,16 @@ export class LostTime {
     return { ...latest, isGrowing: isSlow };
   }
 
-  /** The clients of a failed member overload the provider's own. A response may then come after its client has given up. */
+  /**
+   * Whether the provider's member was overloaded while the clients of a failed member were moving. Its responses may then
+   * have come after the provider gave up.
+   */
   #isCrowded(wait: Wait): boolean {
-    return (
-      this.#ofMembers.some(({ since }) => since <= wait.dueAt && wait.heardAt < since + stormMs) &&
-      this.#overloads.some((span) => span.member === wait.member && isDuring(span, wait))
-    );
+    const own = this.#overloads.filter((span) => span.member === wait.member && isDuring(span, wait));
+    return own.some((overload) => {
+      const [from, to] = [Math.max(overload.since, wait.heardAt), Math.min(overload.lastAt, wait.dueAt)];
+      return this.#ofMembers.some(({ since }) => since <= to && from < since + stormMs);
+    });
   }
 
   #afterFailure(
