@@ -292,7 +292,8 @@ A member does not return to the size that it had at its start, even if everythin
 Together they fit into the smallest heap that [Sizing](sizing.md#memory) recommends. Node collects garbage late while
 it has room, so the process can be several times as large as its data. For example, let ever new services, nodes, leases and
 sessions come and go at full speed. With a heap limit of 4 GiB, an almost empty member then levels off at about 200 MiB of
-heap in use, and about 900 MiB in all. \`rollcall_memory_used_bytes\` shows the memory that counts towards the member's limit.`;
+heap in use, and up to 900 MiB in all. Half a minute after that load, it has about 150 MiB and 400 MiB.
+\`rollcall_memory_used_bytes\` shows the memory that counts towards the member's limit.`;
 
 test("src/manual/limits.md has the limits that the code enforces", async () => {
   const adjustable = optionNames.filter((name) => name.endsWith("Max"));
