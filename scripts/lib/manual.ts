@@ -1,6 +1,7 @@
 /** Renders src/manual/ for the console. Vite runs this at build time, so members need no Markdown library. */
 
 import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Marked, Parser, TextRenderer, type Token } from "marked";
 import type { Plugin } from "vite";
@@ -12,9 +13,19 @@ const folder = fileURLToPath(new URL("../../src/manual/", import.meta.url));
 export const manualPlugin: Plugin = {
   name: "manual",
   resolveId: (id) => (id === "virtual:manual" ? `\0${id}` : null),
-  load: (id) =>
-    id === "\0virtual:manual" ? `export const manual = ${JSON.stringify(renderManual())};` : null,
+  load: (id) => (id === "\0virtual:manual" ? moduleOf(renderManual()) : null),
 };
+
+/** The module imports each picture, so that Vite copies the file and gives its address. */
+function moduleOf(manual: Manual): string {
+  const files: string[] = [];
+  const code = JSON.stringify(manual).replaceAll(
+    /(?<=<img src=\\")[^\\]+/g,
+    (href) => `" + picture${files.push(join(folder, href)) - 1} + "`,
+  );
+  const imports = files.map((file, i) => `import picture${i} from ${JSON.stringify(file)};\n`);
+  return `${imports.join("")}export const manual = ${code};`;
+}
 
 export function renderManual(): Manual {
   const files = readdirSync(folder).filter((file) => file.endsWith(".md"));
@@ -57,7 +68,7 @@ export function renderPage(name: string, markdown: string): ManualPage {
         const lang = languageOf(target) === "en" ? "" : ` lang="${languageOf(target)}"`;
         return `<a href="${manualAddress(target, anchor)}"${lang}>${text}</a>`;
       },
-      image: () => "",
+      image: ({ href, text }) => `<img src="${escape(href)}" alt="${escape(text)}">`,
       html: ({ text }) => escape(text),
       // Focusable, so that the keyboard can scroll it.
       code: ({ text }) => `<pre tabindex="0"><code>${escape(text)}</code></pre>\n`,

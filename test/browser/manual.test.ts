@@ -58,3 +58,12 @@ test("a page in Chinese is reached by a link, by the address of a section, and b
   await article.getByRole("link", { name: "Nacos 兼容说明: 导入和导出" }).click();
   await expect.poll(() => topOf("导入和导出")).toBeCloseTo(16, -1);
 });
+
+test("a picture of the manual is shown, with its text", async (context) => {
+  const page = await openPage(context);
+  await page.goto(`${getCluster().member("n1").clientUrl}/#/manual/readme-zh`);
+  await expectShown(page.getByRole("img", { name: /^控制台/ }));
+  await expect
+    .poll(() => page.evaluate(`document.querySelector("article img").naturalWidth`))
+    .toBeGreaterThan(0);
+});

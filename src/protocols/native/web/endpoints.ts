@@ -95,7 +95,7 @@ export const pageEndpoints: readonly Endpoint[] = [
     params: {
       file: z
         .string()
-        .regex(/^[\w-]+\.(?:js|css|svg)$/, { error: "is not the name of a file of the console" }),
+        .regex(/^[\w-]+\.(?:js|css|svg|png)$/, { error: "is not the name of a file of the console" }),
     },
     responses: [{ status: 200, description: "The file.", schema: null, mediaTypes: ["text/javascript"] }],
     errors: ["not_found"],
