@@ -2,7 +2,7 @@ import { Argument, Option, type Command } from "commander";
 import type { Json, ListedKey } from "../../api/types.ts";
 import { queryString } from "../../client/cluster/paths.ts";
 import { counted } from "../../base/lib/in-words.ts";
-import { deletedKeysMax, keyPath, keyStoreNames, type KeyStoreName } from "../../api/key-stores.ts";
+import { deletionBatches, keyPath, keyStoreNames, type KeyStoreName } from "../../api/key-stores.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Api } from "../requests/api.ts";
 import { wholeNumber } from "../arguments.ts";
@@ -15,6 +15,7 @@ import { Progress } from "../output/progress.ts";
 import { note } from "../output/output.ts";
 
 interface Options {
+  readonly contains?: string;
   readonly file?: string;
   readonly ifRevision?: number;
   readonly prefix?: true;
@@ -35,16 +36,19 @@ export function define(keys: Command): void {
     .description("lists keys, without their values")
     .addArgument(new Argument("[store]", "whose keys; by default those of all stores").choices(keyStoreNames))
     .argument("[prefix]", "only keys with this prefix")
+    .option("--contains <text>", "only keys with this text anywhere in their name")
     .action(
       async (
         store: KeyStoreName | undefined,
         prefix: string | undefined,
-        _options: unknown,
+        { contains }: Options,
         command: Command,
       ) => {
         const { api, printTable } = contextOf(command);
         const rows: readonly (ListedKey & { readonly store?: KeyStoreName })[] =
-          store === undefined ? await keysOfAllStores(api) : await keysWith(api, store, prefix);
+          store === undefined
+            ? await keysOfAllStores(api, contains)
+            : await keysWith(api, store, prefix, contains);
         printTable({
           rows,
           columns: [
@@ -161,9 +165,9 @@ export function define(keys: Command): void {
     });
 }
 
-async function keysOfAllStores(api: Api): Promise<readonly ListedKey[]> {
+async function keysOfAllStores(api: Api, contains: string | undefined): Promise<readonly ListedKey[]> {
   const lists = keyStoreNames.map(async (store) =>
-    (await keysWith(api, store, undefined)).map((key) => ({ store, ...key })),
+    (await keysWith(api, store, undefined, contains)).map((key) => ({ store, ...key })),
   );
   return (await Promise.all(lists)).flat();
 }
@@ -172,12 +176,13 @@ async function keysWith(
   api: Api,
   store: KeyStoreName,
   prefix: string | undefined,
+  contains?: string,
 ): Promise<readonly ListedKey[]> {
   const keys: ListedKey[] = [];
   let cursor: string | undefined;
   do {
     const page: Json<"keyPage"> = await api.get<Json<"keyPage">>(
-      `/v1/keys/${store}${queryString({ prefix, cursor, consistency: "linearizable" })}`,
+      `/v1/keys/${store}${queryString({ prefix, contains, cursor, consistency: "linearizable" })}`,
     );
     keys.push(...page.keys);
     cursor = page.next;
@@ -211,17 +216,12 @@ async function deleteAll(
   const names = keys.map(({ key }) => key);
   note(someKeys(`${counted(keys.length, "key")} will be deleted:`, names));
   if (!isAgreed) await mustAgree();
-  // ZooKeeper's nodes must go before their parents.
-  const levels = Map.groupBy(keys.toReversed(), ({ key }) =>
-    store === "zookeeper" ? key.split("/").length : 0,
-  );
   const outcomes: Outcome<ListedKey, Json<"keyChanged">>[] = [];
   const progress = new Progress("Deleted");
-  for (const level of levels.values())
-    for (let start = 0; start < level.length; start += deletedKeysMax) {
-      outcomes.push(...(await deleteBatch(api, store, level.slice(start, start + deletedKeysMax))));
-      progress.report(`${outcomes.length} of ${keys.length}`);
-    }
+  for (const batch of deletionBatches(store, keys)) {
+    outcomes.push(...(await deleteBatch(api, store, batch)));
+    progress.report(`${outcomes.length} of ${keys.length}`);
+  }
   progress.end();
   const deleted = outcomes.filter(({ failure }) => failure === undefined).map(({ item }) => item.key);
   printDone(`${deleted.length} of ${counted(keys.length, "key")} deleted.`, { deleted }, deleted);

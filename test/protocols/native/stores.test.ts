@@ -1,9 +1,11 @@
 // /v1/keys, against what the clients of each protocol see.
 
+import { setImmediate } from "node:timers/promises";
 import * as fc from "fast-check";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { defaultConfig } from "../../../src/base/config/options.ts";
 import { storeEndpoints } from "../../../src/protocols/native/endpoints.ts";
+import { etcdStore } from "../../../src/protocols/native/stores/flat-stores.ts";
 import { keyAsText, keyFromText } from "../../../src/api/key-text.ts";
 import {
   digestIdentity,
@@ -35,12 +37,12 @@ async function setUp() {
       get: (store: KeyStoreName, key: string) => ask("GET", keyPath(store, key)),
       remove: (store: KeyStoreName, key: string, more = "") => ask("DELETE", keyPath(store, key) + more),
       /** In pages of two. Folders are in brackets. */
-      list: async (store: KeyStoreName, prefix = "", folders = "false"): Promise<string[]> => {
+      list: async (store: KeyStoreName, prefix = "", folders = "false", more = {}): Promise<string[]> => {
         const keys: string[] = [];
         for (let query: Record<string, string> | null = {}; query !== null;) {
           const { json } = await ask(
             "GET",
-            `/v1/keys/${store}?${new URLSearchParams({ prefix, folders, limit: "2", ...query }).toString()}`,
+            `/v1/keys/${store}?${new URLSearchParams({ prefix, folders, limit: "2", ...more, ...query }).toString()}`,
           );
           keys.push(...json.keys.map(({ key }: { key: string }) => key));
           keys.push(...(json.folders ?? []).map((folder: string) => `[${folder}]`));
@@ -107,6 +109,38 @@ test("lists come in pages, have only their own store, and ZooKeeper's shallower 
   expect(await list("consul", "/a/")).toEqual(["/a/x", "/a/x/y", "/a/z"]);
   expect(await list("zookeeper")).toEqual(["/a", "/ab", "/b", "/a/x", "/a/z", "/a/x/y"]);
   expect(await list("zookeeper", "/a/x")).toEqual(["/a/x", "/a/x/y"]);
+});
+
+test.each(keyStoreNames)("a search of %s finds a part of a name in every folder, in pages", async (store) => {
+  const { put, list, ask } = await setUp();
+  for (const key of ["/a", "/b", "/needle", "/a/NeEdLes", "/a/x", "/b/ä-needle"]) await put(store, key);
+  const found = async (contains: string, prefix = "") =>
+    (await list(store, prefix, "false", { contains })).toSorted();
+  expect(await found("Needle")).toEqual(["/a/NeEdLes", "/b/ä-needle", "/needle"]);
+  expect(await found("needle", "/a/")).toEqual(["/a/NeEdLes"]);
+  expect(await found("ä")).toEqual(["/b/ä-needle"]);
+  expect(await found("hay")).toEqual([]);
+  expect((await ask("GET", `/v1/keys/${store}?contains=a&folders=true`)).status).toBe(400);
+});
+
+test("a search of 100,000 keys leaves turns of the event loop to other work (long)", async () => {
+  const { ask } = await setUp();
+  for (let folder = 0; folder < 400; folder += 1) {
+    const keys = Array.from({ length: 250 }, (_, i) => ({ key: `f${folder}/k${i}`, valueBase64: "" }));
+    expect((await ask("POST", "/v1/keys/etcd/import", { keys })).status).toBe(200);
+  }
+  const names = vi.spyOn(etcdStore, "keyOf");
+  onTestFinished(() => names.mockRestore());
+  const search = ask("GET", "/v1/keys/etcd?contains=f399/k249");
+  const readInTurns: number[] = [];
+  for (let reply: Reply | null = null; reply === null;) {
+    reply = await Promise.race([search, setImmediate(null)]);
+    readInTurns.push(names.mock.calls.length);
+    names.mockClear();
+  }
+  expect((await search).json.keys).toMatchObject([{ key: "f399/k249" }]);
+  expect(readInTurns.reduce((sum, count) => sum + count)).toBeGreaterThanOrEqual(100_000);
+  expect(Math.max(...readInTurns)).toBeLessThan(50_000);
 });
 
 test.each(["etcd", "consul"] as const)(
@@ -194,6 +228,7 @@ test.each(keyStoreNames)("a limited token sees and changes only its own keys of 
   const limited = as(team.name);
   for (const key of ["/a", "/a/x"]) expect((await limited.put(store, key)).status).toBe(200);
   expect(await limited.list(store)).toEqual(["/a", "/a/x"]);
+  expect(await limited.list(store, "", "false", { contains: "/" })).toEqual(["/a", "/a/x"]);
   const refused = [
     limited.get(store, "/b"),
     limited.put(store, "/b"),
@@ -222,6 +257,7 @@ test("ZooKeeper's ACLs hold for every token but an operator's", async () => {
   expect((await Promise.all(refused)).map(({ status }) => status)).toEqual([403, 403, 403, 403]);
   expect(await limited.list("zookeeper")).toEqual(["/a"]);
   expect(await limited.list("zookeeper", "", "true")).toEqual(["/a"]);
+  expect(await limited.list("zookeeper", "", "false", { contains: "x" })).toEqual([]);
   expect(await limited.list("zookeeper", "/a/", "true")).toEqual([]);
   expect((await get("zookeeper", "/a")).json.value).toBe("secret");
   expect(await list("zookeeper")).toEqual(["/a", "/a/x"]);

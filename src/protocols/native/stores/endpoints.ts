@@ -2,6 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import { readBase64 } from "../../../base/lib/base64.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
 import type { ListedKey } from "../../../api/types.ts";
 import { keyChanged, keyPage, keyWithValue } from "../../../api/schemas.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
@@ -17,11 +18,20 @@ import {
 } from "../../../serving/listeners/http/parameters.ts";
 import { base64Text, integer, listOf, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
 import type { Caller } from "../../../serving/contract.ts";
+import { inTurns } from "../../../serving/overload/long-work.ts";
 import { policies } from "../../../serving/policy.ts";
 import { repeatIdOf } from "../../../serving/writes/repeats.ts";
 import { consulStore, etcdStore } from "./flat-stores.ts";
 import { keyAsText, keyChars, keyFromText } from "../../../api/key-text.ts";
-import { changeKeys, listKeys, noSuchKey, type Entry, type KeyToChange, type Store } from "./store.ts";
+import {
+  changeKeys,
+  listKeys,
+  noSuchKey,
+  searchKeys,
+  type Entry,
+  type KeyToChange,
+  type Store,
+} from "./store.ts";
 import { transferEndpoints } from "./transfer-endpoints.ts";
 import { zookeeperStore } from "./zookeeper-store.ts";
 
@@ -190,6 +200,11 @@ export const keyEndpoints: readonly Endpoint[] = [
     params,
     query: {
       prefix: text(keyChars, 0).default("").describe("Only keys with this prefix."),
+      contains: text(keyChars)
+        .optional()
+        .describe(
+          "Only keys with this text anywhere in their name. The case of A to Z is ignored. Not with `folders`.",
+        ),
       folders: flagParameter.describe(
         "List one level. Keys with another `/` after the prefix are left out, and `folders` has their prefixes.",
       ),
@@ -203,20 +218,20 @@ export const keyEndpoints: readonly Endpoint[] = [
         schema: keyPage,
       },
     ],
-    handle: ({ caller, params, query: { prefix: given, folders, limit, cursor } }) => {
+    handle: async ({ caller, params, query: { prefix: given, contains, folders, limit, cursor } }) => {
+      if (folders && contains !== undefined)
+        throw new RollcallError("invalid_argument", "Give either contains or folders, not both.");
       const store = stores[params.store];
       const after = cursor === undefined ? null : keyFromText(cursor);
       const prefix = keyFromText(given);
       // One extra item shows whether there is a next page.
-      const found: readonly Entry[] = folders
-        ? store
-            .level(caller, prefix, after)
-            .take(limit + 1)
-            .toArray()
-        : listKeys(caller, store, { prefix, after, limit: limit + 1 }).map((stored) => ({
-            cursor: store.keyOf(stored.name),
-            stored,
-          }));
+      const wanted = { prefix, after, limit: limit + 1 };
+      const entryOf = (stored: Key): Entry => ({ cursor: store.keyOf(stored.name), stored });
+      const found = folders
+        ? store.level(caller, prefix, after).take(wanted.limit).toArray()
+        : contains === undefined
+          ? listKeys(caller, store, wanted).map(entryOf)
+          : (await inTurns(searchKeys(caller, store, wanted, keyFromText(contains)), caller)).map(entryOf);
       if (found.length === 0) caller.requireCaughtUp();
       const page = firstThatFit(found.slice(0, limit));
       const last = found.length > page.length ? page.at(-1) : undefined;

@@ -4,6 +4,7 @@ import { progressOf, writeOnceIf } from "../../../serving/writes/repeats.ts";
 import { isUnchanged } from "../../../serving/writes/update.ts";
 import type { Comparison, Key, KeyRange, Operation } from "../../../state/keyspace/model.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
+import type { Steps } from "../../../base/lib/steps.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { keyAsText } from "../../../api/key-text.ts";
 
@@ -48,27 +49,59 @@ export function rangeAfter(range: KeyRange, name: string): KeyRange {
   return name < range.name ? range : { ...range, name: `${name}\0` };
 }
 
+interface Wanted {
+  readonly prefix: string;
+  readonly after: string | null;
+  readonly limit: number;
+}
+
 /** The first `limit` keys that the caller may list. */
-export function listKeys(
+export function listKeys(caller: Caller, store: Store, wanted: Wanted): readonly Key[] {
+  return keysInOrder(caller, store, wanted, wanted.limit)
+    .filter(({ name }) => store.isListed?.(caller, store.keyOf(name)) ?? true)
+    .take(wanted.limit)
+    .toArray();
+}
+
+const searchedPerStep = 256;
+
+/** A name can have a megabyte, so a longer one than this is a step of its own. */
+const shortNameBytes = 1_024;
+
+/** Like `listKeys`, for the keys that contain `part`. A key that is written during the search may be missed. */
+export function* searchKeys(caller: Caller, store: Store, wanted: Wanted, part: string): Steps<Key[]> {
+  const found: Key[] = [];
+  const lowerPart = inLowerCase(part);
+  let searched = 0;
+  for (const stored of keysInOrder(caller, store, wanted, searchedPerStep)) {
+    const key = store.keyOf(stored.name);
+    const isFound = inLowerCase(key).includes(lowerPart) && (store.isListed?.(caller, key) ?? true);
+    if (isFound && found.push(stored) === wanted.limit) break;
+    if ((searched += 1) % searchedPerStep === 0 || key.length > shortNameBytes) yield;
+  }
+  return found;
+}
+
+/** Only A to Z, because the other characters of a key are bytes. */
+function inLowerCase(key: string): string {
+  return key.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
+/** Reads `limit` keys at a time. */
+function* keysInOrder(
   caller: Caller,
   store: Store,
-  {
-    prefix,
-    after,
-    limit,
-  }: { readonly prefix: string; readonly after: string | null; readonly limit: number },
-): readonly Key[] {
-  const found: Key[] = [];
+  { prefix, after }: Wanted,
+  limit: number,
+): Generator<Key> {
   for (const whole of store.ranges(caller, prefix, after)) {
-    for (let range = whole; found.length < limit;) {
+    for (let range = whole; ;) {
       const page = caller.view.keys(range, { limit, stopsAtLimit: true })?.keys ?? [];
-      found.push(...page.filter(({ name }) => store.isListed?.(caller, store.keyOf(name)) ?? true));
+      yield* page;
       if (page.length < limit) break;
       range = rangeAfter(whole, page.at(-1)!.name);
     }
-    if (found.length >= limit) break;
   }
-  return found.slice(0, limit);
 }
 
 export function noSuchKey(key: string): RollcallError {
