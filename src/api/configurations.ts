@@ -33,6 +33,8 @@ export interface ConfigurationVersion extends Published {
 
 export interface Configuration extends ConfigurationVersion {
   readonly md5: string;
+  /** Of its last change. Unlike `md5`, it also covers the type and the other fields. */
+  readonly revision: number;
   readonly deleted?: Deletion | undefined;
   /** The newest first. */
   readonly earlier: readonly ConfigurationVersion[];
@@ -43,6 +45,21 @@ export interface ImportResult {
   readonly skipped: readonly ConfigurationName[];
   /** Names of files in the ZIP. */
   readonly unrecognized: readonly string[];
+}
+
+/** What an import would find. */
+export interface ImportPreview {
+  /** For `unchangedSince`, so that the import replaces only what this lists. */
+  readonly revision: number;
+  readonly missing: readonly ConfigurationName[];
+  readonly equal: readonly ConfigurationName[];
+  readonly different: readonly DifferentConfiguration[];
+  readonly unrecognized: readonly string[];
+}
+
+export interface DifferentConfiguration extends ConfigurationName {
+  /** Left out once the response is large. They are equal if only the type or another field differs. */
+  readonly contents?: { readonly present: string; readonly given: string };
 }
 
 /** A gRPC connection, or an HTTP client that polls. */

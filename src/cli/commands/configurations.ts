@@ -11,6 +11,7 @@ import {
   type ConfigurationList,
   type ConfigurationName,
   type ConfigurationVersion,
+  type ImportPreview,
   type ImportResult,
 } from "../../api/configurations.ts";
 import { counted } from "../../base/lib/in-words.ts";
@@ -31,7 +32,10 @@ interface Options {
   readonly deleted?: true;
   readonly purge?: true;
   readonly ifMd5?: string;
+  readonly ifRevision?: number;
   readonly ifPresent: string;
+  readonly dryRun?: true;
+  readonly unchangedSince?: number;
   readonly back?: number;
   readonly limit: number;
   readonly wait?: number;
@@ -73,6 +77,7 @@ export function define(configurations: Command): void {
       "such as yaml or properties (default: its present type, or that of the data id's extension)",
     )
     .option("--if-md5 <md5>", "only if its present content has this MD5")
+    .option("--if-revision <n>", "only if it has this revision, as get -o json shows it", wholeNumber)
     .addOption(
       new Option("--wait [time]", "waits until all listeners have it, and fails after this time")
         .preset("30s")
@@ -172,8 +177,16 @@ export function define(configurations: Command): void {
         .choices(["abort", "skip", "overwrite"])
         .default("abort"),
     )
-    .action((file: string, { ifPresent }: Options, command: Command) =>
-      importAll(contextOf(command), file, ifPresent),
+    .option("--dry-run", "lists which are missing and which differ, and changes nothing")
+    .addOption(
+      new Option("--unchanged-since <revision>", "skips those that have changed since a dry run")
+        .argParser(wholeNumber)
+        .conflicts("dryRun"),
+    )
+    .action((file: string, options: Options, command: Command) =>
+      options.dryRun === true
+        ? previewImport(contextOf(command), file)
+        : importAll(contextOf(command), file, options),
     );
 }
 
@@ -216,7 +229,12 @@ function printContent(context: Context, version: ConfigurationVersion): void {
 }
 
 /** The newest first, so the index of a version says how far back it is. */
-function versionsOf({ earlier, md5: _md5, ...present }: Configuration): readonly ConfigurationVersion[] {
+function versionsOf({
+  earlier,
+  md5: _md5,
+  revision: _revision,
+  ...present
+}: Configuration): readonly ConfigurationVersion[] {
   return [present, ...earlier];
 }
 
@@ -266,7 +284,7 @@ async function publish(
   context: Context,
   dataId: string,
   bytes: Buffer,
-  { group, type, ifMd5, wait }: Options,
+  { group, type, ifMd5, ifRevision, wait }: Options,
 ): Promise<void> {
   if (!isUtf8(bytes)) throw new CommandFailure(exitCodes.invalid, "A configuration must be text in UTF-8.");
   const path = pathOf(context, { group, dataId });
@@ -274,7 +292,13 @@ async function publish(
     if (hasStatus(error, exitCodes.notFound)) return null;
     throw error;
   });
-  const body = { content: bytes.toString(), type: type ?? present?.type ?? typeOfName(dataId), ifMd5 };
+  const body = {
+    content: bytes.toString(),
+    type: type ?? present?.type ?? typeOfName(dataId),
+    ifMd5,
+    ifRevision,
+  };
+  warnOfPublic(context);
   const written = await context.api.write<object>("PUT", path, body);
   const published = `${group}/${dataId} was published.`;
   if (wait === undefined) return context.printDone(published, written, [dataId]);
@@ -314,17 +338,51 @@ async function exportAll(context: Context, file: string): Promise<void> {
   );
 }
 
-async function importAll(context: Context, file: string, ifPresent: string): Promise<void> {
-  const path = `/v1/configurations/import${queryOf(context, { ifPresent })}`;
-  const result = await context.api.write<ImportResult>("POST", path, await bytesOfFile(file), {
+function warnOfPublic({ namespace }: Context): void {
+  if (namespace === "public")
+    note("warning: Nacos clients that ask for public read the namespace default. Use -n default for them.");
+}
+
+async function sendArchive<Result>(context: Context, file: string, query: Query): Promise<Result> {
+  warnOfPublic(context);
+  const path = `/v1/configurations/import${queryOf(context, query)}`;
+  return context.api.write<Result>("POST", path, await bytesOfFile(file), {
     headers: { "content-type": "application/zip" },
   });
+}
+
+async function previewImport(context: Context, file: string): Promise<void> {
+  const preview = await sendArchive<ImportPreview>(context, file, { dryRun: "true" });
+  const { revision, missing, equal, different, unrecognized } = preview;
+  const lines = [
+    ...missing.map(({ group, dataId }) => `missing    ${group}/${dataId}`),
+    ...different.map(({ group, dataId }) => `different  ${group}/${dataId}`),
+    `Dry run at revision ${revision}: ${missing.length} missing, ${different.length} different, ${equal.length} equal.`,
+  ];
+  context.printDone(
+    lines.join("\n"),
+    preview,
+    [...missing, ...different].map(({ dataId }) => dataId),
+  );
+  mustAllBeRecognized(unrecognized);
+}
+
+async function importAll(
+  context: Context,
+  file: string,
+  { ifPresent, unchangedSince }: Options,
+): Promise<void> {
+  const result = await sendArchive<ImportResult>(context, file, { ifPresent, unchangedSince });
   const { imported, skipped, unrecognized } = result;
   context.printDone(
     `${counted(imported.length, "configuration")} imported, ${skipped.length} skipped.`,
     result,
     imported.map(({ dataId }) => dataId),
   );
+  mustAllBeRecognized(unrecognized);
+}
+
+function mustAllBeRecognized(unrecognized: readonly string[]): void {
   if (unrecognized.length > 0)
     throw new CommandFailure(
       exitCodes.failed,

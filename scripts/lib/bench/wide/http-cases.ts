@@ -137,7 +137,7 @@ function native(port: number): Protocol {
       "/explain": [{ query: "zone=zone-1" }],
       "/watch": [{ until: "}}\n" }],
       "/keys/{store}": ["etcd", "consul", "zookeeper"].flatMap((store) =>
-        ["", "folders=true"].map((query) => ({ names: { store }, query })),
+        ["", "folders=true", "contains=nothing"].map((query) => ({ names: { store }, query })),
       ),
       "/v1/namespaces": [{}, { query: "health=true" }],
       "/v1/history": [{}, { query: "type=expired&limit=200" }],
@@ -153,6 +153,7 @@ function native(port: number): Protocol {
       "DELETE /tokens/{name}": [ofToken],
       "POST /configurations/import": [
         { query: "ifPresent=overwrite", headers: { "content-type": "application/zip" }, body: zip },
+        { query: "dryRun=true", headers: { "content-type": "application/zip" }, body: zip },
       ],
       "POST /restore": [{ prepare: (ask) => ask("DELETE", `/v1/configurations/all/${id}`) }],
       "POST /keys/{store}/import": [{ names: { store: "consul" } }],

@@ -61,6 +61,11 @@ export function findDeleted(keyspace: KeyspaceView, name: ConfigurationName): Co
   return configurationIn(keyspace.key(deletedKeyName(name)));
 }
 
+/** Of the last change, also if that was the deletion. 0 if nothing is stored under this name. */
+export function revisionOf(keyspace: KeyspaceView, name: ConfigurationName): number {
+  return (keyspace.key(configurationKeyName(name)) ?? keyspace.key(deletedKeyName(name)))?.modRevision ?? 0;
+}
+
 /** Whether a client has another content than this member. "" stands for none. */
 export function hasChanged(keyspace: KeyspaceView, name: ConfigurationName, md5: string): boolean {
   return (findConfiguration(keyspace, name)?.md5 ?? "") !== md5;
@@ -213,6 +218,11 @@ export function ifCasMd5(md5: string): Condition {
   return (present) => md5 === "" || present === null || present.md5 === md5;
 }
 
+/** Whether the publication would change nothing. */
+export function isPublished(present: Configuration | null, { details, ...published }: Publication): boolean {
+  return present !== null && hasFields(present, { ...detailsOf(present), ...details, ...published });
+}
+
 /** Resolves with false if the condition does not hold. */
 export function publish(
   writer: Writer,
@@ -232,10 +242,16 @@ export function publish(
 }
 
 /** Publishes the version that was deleted. */
-export function restore(writer: Writer, name: ConfigurationName): Promise<"restored" | "exists" | "unknown"> {
+export function restore(
+  writer: Writer,
+  name: ConfigurationName,
+  condition = always,
+): Promise<"restored" | "refused" | "exists" | "unknown"> {
   const { view } = writer.caller;
   return change(writer, name, "restored", () => {
-    if (findConfiguration(view, name) !== null) return { operations: [], result: "exists" };
+    const present = findConfiguration(view, name);
+    if (!condition(present)) return { operations: [], result: "refused" };
+    if (present !== null) return { operations: [], result: "exists" };
     const deleted = findDeleted(view, name);
     if (deleted === null) return { operations: [], result: "unknown" };
     const { content, type, encryptedDataKey } = deleted;

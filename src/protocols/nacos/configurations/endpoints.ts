@@ -5,6 +5,7 @@ import type {
   Configuration,
   ConfigurationList,
   ConfigurationName,
+  ImportPreview,
   ImportResult,
   ListenerList,
 } from "../../../api/configurations.ts";
@@ -18,11 +19,15 @@ import {
   namespaceParameter,
 } from "../../../serving/listeners/http/parameters.ts";
 import type { KeyspaceView } from "../../../state/keyspace/view.ts";
-import { oneOf, serviceName, strict, text } from "../../../serving/input/schema-parts.ts";
+import type { ConfigurationName as FullName } from "../../../state/keyspace/configuration-keys.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import { inTurns } from "../../../serving/overload/long-work.ts";
+import { integer, oneOf, serviceName, strict, text } from "../../../serving/input/schema-parts.ts";
 import { progressOf, repeatIdOf } from "../../../serving/writes/repeats.ts";
 import { policies } from "../../../serving/policy.ts";
 import { archiveBytesMax, readPublication } from "./fields.ts";
 import * as configurations from "./configurations.ts";
+import { previewImport } from "./import-preview.ts";
 import { listenersOf } from "../listeners/listener-list.ts";
 
 const path = "/v1/configurations/{group}/{dataId}";
@@ -30,6 +35,8 @@ const params = { group: serviceName, dataId: serviceName };
 const query = { namespace: namespaceParameter };
 const search = text(512, 0).default("").describe("Words that the group or the data id must contain.");
 const md5 = text(32).optional().describe("Only if the present content has this MD5.");
+const revisionRule = "Only if this is the `revision` of the configuration.";
+const revisionParameter = integerParameter(1, Number.MAX_SAFE_INTEGER).optional().describe(revisionRule);
 
 /** The largest configuration has 1.5 MiB, and JSON escapes make it longer. */
 const bodyBytesMax = 4 * 1024 * 1024;
@@ -52,9 +59,15 @@ function matching(wanted: string): (listed: configurations.Listed) => boolean {
   };
 }
 
-/** Unlike Nacos' `casMd5`, it fails for a configuration that does not exist. */
-function hasMd5(wanted: string | undefined): configurations.Condition {
-  return (present) => wanted === undefined || present?.md5 === wanted;
+/** Unlike Nacos' `casMd5`, `ifMd5` fails for a configuration that does not exist. */
+function conditionOf(
+  caller: Caller,
+  name: FullName,
+  { ifMd5, ifRevision }: { readonly ifMd5?: string | undefined; readonly ifRevision?: number | undefined },
+): configurations.Condition {
+  return (present) =>
+    (ifMd5 === undefined || present?.md5 === ifMd5) &&
+    (ifRevision === undefined || configurations.revisionOf(caller.view, name) === ifRevision);
 }
 
 function written(
@@ -122,6 +135,12 @@ export const configurationEndpoints: readonly Endpoint[] = [
       ifPresent: oneOf(["abort", "skip", "overwrite"])
         .default("abort")
         .describe("What to do if a configuration exists already."),
+      dryRun: flagParameter.describe(
+        "Publish nothing. List which configurations are `missing`, `equal` and `different`, as of `revision`. Also needs the right `read`.",
+      ),
+      unchangedSince: integerParameter(0, Number.MAX_SAFE_INTEGER)
+        .optional()
+        .describe("Skip the configurations that were changed or deleted after this `revision` of a dry run."),
     },
     body: zipBody,
     errors: ["conflict"],
@@ -129,26 +148,33 @@ export const configurationEndpoints: readonly Endpoint[] = [
       { status: 200, description: "What was imported, skipped, and not recognized.", schema: null },
     ],
     handle: async (call) => {
-      const { namespace = call.caller.namespace, ifPresent } = call.query;
+      const { namespace = call.caller.namespace, ifPresent, dryRun, unchangedSince } = call.query;
       const { readArchive } = await archives();
-      const { configurations: given, unrecognized } = await readArchive(call.caller, call.body, namespace);
+      const archive = await readArchive(call.caller, call.body, namespace);
+      if (dryRun || ifPresent === "abort")
+        await call.caller.read({ consistency: "linearizable", waitMs: call.options.timeoutMs });
+      if (dryRun)
+        return json<ImportPreview>(200, await inTurns(previewImport(call.caller, archive), call.caller));
+      const { configurations: given, unrecognized } = archive;
       const repeatId = repeatIdOf(call);
       const partId = (index: number): string | null => repeatId && `${repeatId}/${index}`;
       const isBegun = (): boolean => progressOf(call.caller, partId(0)).revision !== null;
       if (ifPresent === "abort") {
-        await call.caller.read({ consistency: "linearizable", waitMs: call.options.timeoutMs });
         const present = given.find(
           (one) => configurations.findConfiguration(call.caller.view, one.name) !== null,
         );
         if (present !== undefined && !isBegun())
           throw new RollcallError(
             "conflict",
-            `${present.name.group}/${present.name.dataId} exists already, so nothing was imported. Choose to skip or to overwrite existing configurations.`,
+            `${present.name.group}/${present.name.dataId} exists already, so nothing was imported. A dry run lists those that differ. Choose to skip or to overwrite existing configurations.`,
           );
       }
-      const condition = ifPresent === "overwrite" ? configurations.always : configurations.ifAbsent;
       const [imported, skipped]: [ConfigurationName[], ConfigurationName[]] = [[], []];
       for (const [index, one] of given.entries()) {
+        const condition: configurations.Condition = (present) =>
+          (present === null || ifPresent === "overwrite") &&
+          (unchangedSince === undefined ||
+            configurations.revisionOf(call.caller.view, one.name) <= unchangedSince);
         const isWritten = await configurations
           .publish({ ...call, repeatId: partId(index) }, one.name, one.publication, condition)
           .catch((error: unknown) => {
@@ -170,8 +196,10 @@ export const configurationEndpoints: readonly Endpoint[] = [
     responses: [{ status: 200, description: "The configuration.", schema: null }],
     handle: ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, deleted } }) => {
       const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
-      const found = find(caller.view, { namespace, group, dataId });
-      if (found !== null) return json<Configuration>(200, found);
+      const name = { namespace, group, dataId };
+      const found = find(caller.view, name);
+      if (found !== null)
+        return json<Configuration>(200, { ...found, revision: configurations.revisionOf(caller.view, name) });
       throw new RollcallError(
         "not_found",
         `There is no ${deleted ? "deleted " : ""}configuration ${group}/${dataId}.`,
@@ -219,20 +247,27 @@ export const configurationEndpoints: readonly Endpoint[] = [
           .describe("For Nacos clients that encrypt the content. Stored as it is."),
         description: text(1_024, 0).optional().describe("A note for people."),
         ifMd5: md5,
+        ifRevision: integer(1, Number.MAX_SAFE_INTEGER).optional().describe(revisionRule),
         ifAbsent: z
           .boolean({ error: "must be true or false" })
           .default(false)
           .describe("Only if the configuration does not exist."),
-      }).refine(({ ifMd5, ifAbsent }) => ifMd5 === undefined || !ifAbsent, {
-        error: "must not have both ifMd5 and ifAbsent",
-      }),
+      })
+        .refine(({ ifMd5, ifAbsent }) => ifMd5 === undefined || !ifAbsent, {
+          error: "must not have both ifMd5 and ifAbsent",
+        })
+        .refine(({ ifRevision, ifAbsent }) => ifRevision === undefined || !ifAbsent, {
+          error: "must not have both ifRevision and ifAbsent",
+        }),
       { bytesMax: bodyBytesMax },
     ),
     responses: [{ status: 200, description: "The configuration is published.", schema: null }],
     handle: async (call) => {
-      const { ifMd5, ifAbsent, description: desc, ...given } = call.body;
+      const { ifMd5, ifRevision, ifAbsent, description: desc, ...given } = call.body;
       const named = { namespace: call.query.namespace ?? call.caller.namespace, ...call.params };
-      const condition = ifAbsent ? configurations.ifAbsent : hasMd5(ifMd5);
+      const condition = ifAbsent
+        ? configurations.ifAbsent
+        : conditionOf(call.caller, named, { ifMd5, ifRevision });
       const isWritten = await configurations.publish(
         { ...call, repeatId: repeatIdOf(call) },
         named,
@@ -254,6 +289,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     query: {
       ...query,
       ifMd5: md5,
+      ifRevision: revisionParameter,
       purge: flagParameter.describe("Also delete its history, so that it cannot be restored."),
     },
     body: noBody,
@@ -261,10 +297,11 @@ export const configurationEndpoints: readonly Endpoint[] = [
       { status: 200, description: "The configuration is deleted, or did not exist.", schema: null },
     ],
     handle: async (call) => {
-      const { namespace = call.caller.namespace, ifMd5, purge } = call.query;
+      const { namespace = call.caller.namespace, purge } = call.query;
       const remove = purge ? configurations.purge : configurations.remove;
       const writer = { ...call, repeatId: repeatIdOf(call) };
-      const isRemoved = await remove(writer, { namespace, ...call.params }, hasMd5(ifMd5));
+      const name = { namespace, ...call.params };
+      const isRemoved = await remove(writer, name, conditionOf(call.caller, name, call.query));
       return written(call.caller.view, isRemoved);
     },
   }),
@@ -275,19 +312,17 @@ export const configurationEndpoints: readonly Endpoint[] = [
     path: `${path}/restore`,
     summary: "Publish a deleted configuration again, as it was when it was deleted.",
     params,
-    query,
+    query: { ...query, ifRevision: revisionParameter },
     body: noBody,
-    errors: ["not_found", "conflict"],
+    errors: ["not_found", "precondition_failed", "conflict"],
     responses: [{ status: 200, description: "The configuration is published.", schema: null }],
     handle: async (call) => {
       const { group, dataId } = call.params;
       const writer = { ...call, repeatId: repeatIdOf(call) };
-      const outcome = await configurations.restore(writer, {
-        namespace: call.query.namespace ?? call.caller.namespace,
-        group,
-        dataId,
-      });
-      if (outcome === "restored") return written(call.caller.view, true);
+      const name = { namespace: call.query.namespace ?? call.caller.namespace, group, dataId };
+      const outcome = await configurations.restore(writer, name, conditionOf(call.caller, name, call.query));
+      if (outcome === "restored" || outcome === "refused")
+        return written(call.caller.view, outcome === "restored");
       throw outcome === "exists"
         ? new RollcallError(
             "conflict",
