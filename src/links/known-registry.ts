@@ -4,6 +4,7 @@
  */
 
 import { hostAndPort } from "../base/lib/host-and-port.ts";
+import { isUnder } from "../base/lib/link-prefixes.ts";
 import { RegistryError } from "../client/errors.ts";
 import { clock, sleep } from "../client/lib/clock.ts";
 import { hostsOf, parseAddress } from "./address.ts";
@@ -12,7 +13,7 @@ import type { LinkedInstance } from "./instances.ts";
 import { isPersistent, type Key } from "./keys.ts";
 import { LinkError } from "./link-error.ts";
 import { readRecord, storeHosts, type StoredRecord } from "./record.ts";
-import { isUnder, type LinkSettings } from "./settings.ts";
+import type { LinkSettings } from "./settings.ts";
 import type { Entry } from "./side.ts";
 import type { Wiring } from "./wiring.ts";
 

@@ -11,9 +11,10 @@ import type { DeclarationChange } from "../client/types.ts";
 import { digestsIn, recordId, type KeysDirection, type Question } from "../api/diagnosis/links.ts";
 import { ledgerService, linksNamespace } from "../base/lib/link-marks.ts";
 import { rollcall } from "../base/lib/own-command.ts";
+import { isUnder } from "../base/lib/link-prefixes.ts";
 import { hostsOf, parseAddress } from "./address.ts";
 import { LinkError } from "./link-error.ts";
-import { defaultSettings, isUnder, providerPrefixes, type LinkSettings } from "./settings.ts";
+import { defaultSettings, providerPrefixes, type LinkSettings } from "./settings.ts";
 
 export interface LinkRecord {
   /** The settings of the process that worked last. */

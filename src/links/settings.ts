@@ -171,13 +171,6 @@ function matches(pattern: string, name: string): boolean {
   return name.length - position >= last.length && name.endsWith(last);
 }
 
-/** Whether a key is under one of the prefixes. In ZooKeeper, a prefix is a whole path. */
-export function isUnder(kind: Kind, prefixes: readonly string[], name: string): boolean {
-  return prefixes.some((prefix) =>
-    kind === "zookeeper" && prefix !== "/" ? `${name}/`.startsWith(`${prefix}/`) : name.startsWith(prefix),
-  );
-}
-
 /** Where a link looks for providers' keys. */
 export function providerPrefixes(kind: Kind, { prefixes }: LinkSettings): readonly string[] {
   return prefixes.length > 0 ? prefixes : [kind === "zookeeper" ? "/" : ""];

@@ -1,6 +1,7 @@
 /** `links settle`: an operator says which side is right about keys that differ, and the other side is made equal. */
 
 import { compareText } from "../base/lib/names.ts";
+import { isUnder } from "../base/lib/link-prefixes.ts";
 import { inParallel } from "../client/lib/in-parallel.ts";
 import { parseAddress } from "./address.ts";
 import type { LinkContext } from "./context.ts";
@@ -10,7 +11,6 @@ import { Ledger } from "./ledger.ts";
 import { whenListed } from "./list-once.ts";
 import type { Step } from "./operations.ts";
 import type { LinkRecord } from "./record.ts";
-import { isUnder } from "./settings.ts";
 import { Wiring } from "./wiring.ts";
 
 export interface Settlement {

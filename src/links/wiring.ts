@@ -4,6 +4,7 @@ import { namedNamespace } from "../client/cluster/paths.ts";
 import { clock } from "../client/lib/clock.ts";
 import type { KeysDirection } from "../api/diagnosis/links.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";
+import { isUnder } from "../base/lib/link-prefixes.ts";
 import { isSameRegistry, type Kind } from "./address.ts";
 import type { LinkContext } from "./context.ts";
 import { deleteKeys } from "./delete-keys.ts";
@@ -17,7 +18,7 @@ import { isShared, mayBeShared, providerRules, sharedRules, type Key, type KeySi
 import { Ledger } from "./ledger.ts";
 import type { LinkRecord } from "./record.ts";
 import type { Remote } from "./remote.ts";
-import { isUnder, providerPrefixes, serviceFilter } from "./settings.ts";
+import { providerPrefixes, serviceFilter } from "./settings.ts";
 import type { Source, Target } from "./side.ts";
 import { ConsulKeysSide } from "./sides/consul-keys.ts";
 import { ConsulSide } from "./sides/consul.ts";
