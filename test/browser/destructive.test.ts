@@ -180,6 +180,15 @@ const cases: Readonly<Record<string, Case>> = {
     command: "keys delete etcd X",
     again: /deleted it|no key/,
   },
+  "delete-folder": {
+    given: ["keys put etcd X/a one", "keys put etcd X/b/c two"],
+    at: "keys/etcd?q=X/",
+    open: clicking("Delete folder"),
+    button: "Delete 2 keys",
+    command: "keys delete etcd X/ --prefix --yes",
+    shown: "keys list etcd X/ -o name",
+    again: /^The folder is deleted/,
+  },
   publish: {
     ...ofConfiguration,
     open: inTurn(openLink, typing("Content", "two")),
@@ -204,9 +213,9 @@ const cases: Readonly<Record<string, Case>> = {
     open: inTurn(
       clicking("Import"),
       (page, name) => page.getByLabel(/^A ZIP/).setInputFiles(join(folder, `${name}.zip`)),
-      (page) => page.getByLabel("If a configuration exists").selectOption("overwrite it"),
+      clicking("Compare"),
     ),
-    button: "Import",
+    button: "Replace 1",
     command: "configurations import X.zip -n X --if-present overwrite",
     shown: "configurations get a -n X",
     again: /^1 configuration imported/,

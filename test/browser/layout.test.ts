@@ -68,9 +68,12 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
     "hikari",
   );
   await open("new-key", "New key", "New Consul key");
+  await open("delete-folder", "Delete folder", "To be deleted");
+  await visit("keys-found", { page: "keys", item: ["consul"], search: "hikari" }, longKey);
   await visit("key", { page: "keys", item: ["consul", longKey] }, '"enabled"');
   await visit("configurations", { page: "configurations" }, longConfiguration);
   await open("new-configuration", "New configuration", "Data id");
+  const [exported] = await Promise.all([page.waitForEvent("download"), click("Export")]);
   await open("import", "Import", "Into the namespace");
   await visit(
     "configuration",
@@ -88,6 +91,11 @@ test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000
   await expectShown(page.getByText("Invalid YAML"));
   await click("Publish");
   await checkLayout(page, "conflict", "Their change");
+  await click("Close");
+  await click("Import");
+  await page.getByLabel(/^A ZIP/).setInputFiles(await exported.path());
+  await click("Compare");
+  await checkLayout(page, "import-compared", "What the import changes");
   await click("Close");
   await visit("cluster", { page: "cluster" }, "@anonymous");
   await open("transfer", "Make leader", "Leadership transfer");

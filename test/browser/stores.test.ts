@@ -76,11 +76,10 @@ test("a configuration is created, opened by its address, exported, and imported 
   await page.getByRole("button", { name: "Import" }).click();
   await page.getByLabel("Into the namespace").fill("team-b");
   await page.getByLabel(/^A ZIP/).setInputFiles(await download.path());
-  const submit = page.getByRole("dialog").getByRole("button", { name: "Import" });
-  await submit.click();
-  await expectShown(page.getByText("1 configuration imported, 0 skipped."));
-  await submit.click();
-  await expectShown(page.getByText(/shop.yml exists already/));
+  await page.getByRole("button", { name: "Compare" }).click();
+  await page.getByRole("button", { name: "Add 1" }).click();
+  await expectShown(page.getByText("1 configuration imported."));
+  await expectShown(page.getByText("1 equal, 0 different and 0 missing"));
   await page.getByRole("button", { name: "Close" }).click();
   await page.waitForURL(/team-b$/);
   await page.getByLabel("Namespace").selectOption("team-a");
@@ -117,7 +116,7 @@ test("a key is created, changed and deleted, and a change by somebody else is no
   await page.getByRole("button", { name: "Take theirs" }).click();
   expect(await page.getByLabel("Binary value, in Base64").textContent()).toBe("/w==");
   page.once("dialog", (question) => void question.accept());
-  await page.getByRole("button", { name: "Delete" }).click();
+  await page.getByRole("button", { name: "Delete", exact: true }).click();
   await expectShown(page.getByText("No key has this prefix."));
   await expectAccessible(page);
 });

@@ -8,9 +8,10 @@ import { json } from "@codemirror/lang-json";
 import { yaml } from "@codemirror/lang-yaml";
 import { HighlightStyle, syntaxHighlighting } from "@codemirror/language";
 import { linter } from "@codemirror/lint";
-import { Compartment, EditorState, type Extension } from "@codemirror/state";
-import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
+import { Compartment, EditorState, RangeSet, type Extension } from "@codemirror/state";
+import { Decoration, EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
+import { exactLineBreaks, newLine, splitsBreak, typed, withLineBreaksAt } from "./line-breaks.ts";
 import { syntaxFault, type Language } from "./syntax.ts";
 
 export interface EditorSettings {
@@ -27,7 +28,6 @@ export interface EditorListener {
   onFault(message: string): void;
 }
 
-/** Its texts have line feeds only. */
 export class CodeEditor {
   readonly #view: EditorView;
   readonly #listener: EditorListener;
@@ -97,15 +97,43 @@ const typingOverSelection = EditorView.domEventHandlers({
     document.dispatchEvent(new Event("selectionchange"));
     const { state } = view;
     if (state.selection.main.empty || state.readOnly) return false;
-    view.dispatch(state.replaceSelection(data), { userEvent: "input.type", scrollIntoView: true });
+    view.dispatch(typed(state, data));
     return true;
   },
+});
+
+function insertLine(view: EditorView): boolean {
+  if (!view.state.readOnly) view.dispatch(newLine(view.state));
+  return true;
+}
+
+const lineBreaks: Extension = [
+  exactLineBreaks,
+  keymap.of([{ key: "Enter", run: insertLine, shift: insertLine }]),
+  EditorView.clipboardInputFilter.of((text, state) => withLineBreaksAt(state, text)),
+  // The arrow keys, Backspace and Delete take CR LF as one character.
+  EditorView.atomicRanges.of(({ state: { doc, selection } }) => {
+    const { head } = selection.main;
+    const near = [head - 1, head + 1].filter((at) => splitsBreak(doc, at));
+    return RangeSet.of(near.map((at) => Decoration.mark({}).range(at - 1, at + 1)));
+  }),
+];
+
+/** A CR is usual, so it is not shown like an error. */
+const specialCharacters = highlightSpecialChars({
+  render: (code, description, placeholder) =>
+    Object.assign(document.createElement("span"), {
+      className: code === 0x0d ? "cm-return" : "cm-specialChar",
+      textContent: code === 0x0d ? "CR" : placeholder,
+      title: description ?? "",
+    }),
 });
 
 /** Tab is not bound, so that it moves the focus on. The colours are those of style.css, for light and dark. */
 const basics: Extension = [
   lineNumbers(),
-  highlightSpecialChars(),
+  specialCharacters,
+  lineBreaks,
   history(),
   typingOverSelection,
   keymap.of([...defaultKeymap, ...historyKeymap]),
@@ -125,5 +153,6 @@ const basics: Extension = [
     ".cm-content": { caretColor: "var(--text)" },
     ".cm-gutters": { background: "var(--page)", color: "var(--quiet)", borderColor: "var(--line)" },
     ".cm-specialChar": { color: "var(--bad)" },
+    ".cm-return": { color: "var(--quiet)", fontSize: "0.7em", marginLeft: "0.3em" },
   }),
 ];

@@ -1,9 +1,9 @@
 /** The editor for the text of a key or a configuration, and how the text differs from another. */
 
+import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { ApiError } from "../api.ts";
 import type { CodeEditor } from "./code-editor.ts";
-import { asTyped, withLineBreaksOf } from "./line-breaks.ts";
 import { changedLines } from "./line-diff.ts";
 import type { Language } from "./syntax.ts";
 
@@ -20,18 +20,33 @@ export async function isFitToSave(text: string, language: Language | null): Prom
   const { syntaxFault } = await import("./syntax.ts").catch(() => {
     throw new ApiError(0, { detail: notLoaded, outcome: "not_applied" });
   });
-  const fault = syntaxFault(asTyped(text), language);
+  const fault = syntaxFault(text, language);
   return fault === null || confirm(`${fault.message}\n\nClients may fail to read it. Save it anyway?`);
 }
 
-/** `original`: the text keeps its kind of line breaks. Without `onInput` it cannot be changed. */
-export function TextEditor(props: {
+interface Props {
   readonly label: string;
   readonly text: string;
-  readonly original: string;
   readonly language: Language | null;
+  /** Null if the text cannot be changed. */
   readonly onInput: ((text: string) => void) | null;
-}) {
+}
+
+/** `children` are buttons for it. */
+export function TextEditor({ children, ...props }: Props & { readonly children: ComponentChildren }) {
+  return (
+    <div class="field">
+      <div class="text-head">
+        <span>{props.label}</span>
+        {children}
+      </div>
+      {/* Another label means another kind of text, such as Base64. An undo must not bring the former one back. */}
+      <Editor key={props.label} {...props} />
+    </div>
+  );
+}
+
+function Editor(props: Props) {
   const { label, text, language } = props;
   const isReadOnly = props.onInput === null;
   const host = useRef<HTMLDivElement>(null);
@@ -44,8 +59,8 @@ export function TextEditor(props: {
     import("./code-editor.ts").then(
       (loaded) => {
         if (host.current === null) return;
-        made = new loaded.CodeEditor(host.current, asTyped(latest.current.text), {
-          onInput: (typed) => latest.current.onInput?.(withLineBreaksOf(latest.current.original, typed)),
+        made = new loaded.CodeEditor(host.current, latest.current.text, {
+          onInput: (typed) => latest.current.onInput?.(typed),
           onFault: setFault,
         });
         setEditor(made);
@@ -58,15 +73,14 @@ export function TextEditor(props: {
     () => editor?.configure({ label, language, isReadOnly }),
     [editor, label, language, isReadOnly],
   );
-  useLayoutEffect(() => editor?.show(asTyped(text)), [editor, text]);
+  useLayoutEffect(() => editor?.show(text), [editor, text]);
   return (
-    <div class="field">
-      {label}
+    <>
       <div class="text mono" ref={host} />
       <p class="fault" role="status">
         {fault}
       </p>
-    </div>
+    </>
   );
 }
 
@@ -86,10 +100,15 @@ export function Differences(props: {
       <pre class="diff" tabIndex={0}>
         {lines.map(({ sign, text }, i) => (
           <span key={i} class={classes[sign]}>
-            {`${sign} ${text.replace(/\r$/, "")}\n`}
+            {`${sign} ${text.replace(/\r$/, "")}`}
+            {text.endsWith("\r") && <small>CR</small>}
+            {"\n"}
           </span>
         ))}
       </pre>
+      {lines.some(({ text }) => text.endsWith("\r")) && (
+        <p class="quiet">A line with CR ends with CR LF, as on Windows. The others end with LF.</p>
+      )}
     </div>
   );
 }

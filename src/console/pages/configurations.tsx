@@ -1,20 +1,19 @@
 /** The configurations that Nacos clients read. */
 
 import { useState } from "preact/hooks";
-import type { ConfigurationList, ListedConfiguration } from "../../api/configurations.ts";
+import type { ConfigurationList, ConfigurationName, ListedConfiguration } from "../../api/configurations.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { send } from "../api.ts";
 import type { App } from "../app.ts";
-import {
-  ConfigurationDialog,
-  ImportDialog,
-  NewConfigurationDialog,
-} from "../stores/configuration-dialog.tsx";
+import { ConfigurationDialog, NewConfigurationDialog } from "../stores/configuration-dialog.tsx";
+import { ImportDialog } from "../stores/import-dialog.tsx";
 import { Status, useRequests } from "../components/form-dialog.tsx";
 import { writeRoute } from "../route.ts";
 import { useList } from "../use-response.ts";
+import { LinkWarning } from "./link-warning.tsx";
 import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
+import { useReturnToRow } from "./use-return-to-row.ts";
 
 const shownMax = 200;
 
@@ -34,6 +33,23 @@ export function ConfigurationsPage({ app }: { readonly app: App }) {
     app.replaceRoute({ item: [] });
     refresh();
   };
+  /** Shows the list that has what a dialog has published. */
+  const closeTo = (written: string | null): void => {
+    close();
+    if (written === null) return;
+    setDeleted(false);
+    app.replaceRoute({ search: "" });
+    if (written !== namespace) location.hash = writeRoute({ page: "configurations", namespace: written });
+  };
+  const warningOf = (name: ConfigurationName & { readonly namespace: string }) => (
+    <LinkWarning app={app} kind="nacos" namespace={name.namespace} name={`${name.group}/${name.dataId}`} />
+  );
+  const exportListed = async (): Promise<string> => {
+    const file = search === "" ? `${namespace}.zip` : `${namespace}-matches.zip`;
+    await download(`/v1/configurations/export?${query}`, file);
+    return search === "" ? "" : `${file} has only the configurations that match “${search}”.`;
+  };
+  useReturnToRow(dataId === undefined ? null : writeRoute(app.route));
   return (
     <>
       <NamespaceChoice app={app} />
@@ -44,16 +60,12 @@ export function ConfigurationsPage({ app }: { readonly app: App }) {
           aria-label="Which configurations"
           onChange={({ currentTarget }) => setDeleted(currentTarget.selectedIndex === 1)}
         >
-          <option>Published</option>
-          <option>Deleted</option>
+          <option selected={!areDeleted}>Published</option>
+          <option selected={areDeleted}>Deleted</option>
         </select>
         {!areDeleted && (rows?.length ?? 0) > 0 && (
-          <button
-            onClick={() =>
-              requests.run(() => download(`/v1/configurations/export?${query}`, `${namespace}.zip`))
-            }
-          >
-            Export
+          <button onClick={() => requests.run(exportListed)}>
+            {search === "" ? "Export" : "Export the matches"}
           </button>
         )}
         {app.may("write", "configurations") && (
@@ -86,10 +98,21 @@ export function ConfigurationsPage({ app }: { readonly app: App }) {
         <p class="more quiet">These are the first {shownMax}. Search for the others.</p>
       )}
       {group !== undefined && dataId !== undefined && (
-        <ConfigurationDialog key={item.join("/")} app={app} name={{ group, dataId }} onClose={close} />
+        <ConfigurationDialog key={item.join("/")} app={app} name={{ group, dataId }} onClose={close}>
+          {warningOf({ namespace, group, dataId })}
+        </ConfigurationDialog>
       )}
-      {opened === "new" && <NewConfigurationDialog app={app} onClose={close} />}
-      {opened === "import" && <ImportDialog app={app} onClose={close} />}
+      {opened === "new" && (
+        <NewConfigurationDialog
+          app={app}
+          warningOf={warningOf}
+          onClose={(published) => {
+            closeTo(published?.namespace ?? null);
+            if (published !== null) requests.run(async () => `${published.dataId} is published.`);
+          }}
+        />
+      )}
+      {opened === "import" && <ImportDialog app={app} onClose={closeTo} />}
     </>
   );
 }

@@ -1,4 +1,7 @@
-/** The keys of etcd, ZooKeeper and Consul clients, as folders. The search text is the prefix, and so the open folder. */
+/**
+ * The keys of etcd, ZooKeeper and Consul clients, as folders. A search text that ends with a slash is the open
+ * folder. Any other is searched for in all names.
+ */
 
 import { useEffect, useState } from "preact/hooks";
 import type { Json, ListedKey } from "../../api/types.ts";
@@ -7,13 +10,19 @@ import { keyStoreNames, keyStoreTitles, type KeyStoreName } from "../../api/key-
 import { queryString } from "../../client/cluster/paths.ts";
 import { ask } from "../api.ts";
 import type { App } from "../app.ts";
+import { DeleteFolderDialog } from "../stores/folder-dialog.tsx";
 import { KeyDialog, NewKeyDialog } from "../stores/key-dialog.tsx";
 import { Pager, usePages } from "../components/pager.tsx";
 import { writeRoute } from "../route.ts";
 import { useList } from "../use-response.ts";
+import { LinkWarning } from "./link-warning.tsx";
 import { Search } from "./search.tsx";
+import { useReturnToRow } from "./use-return-to-row.ts";
 
 const shownMax = 200;
+
+/** A search reads every name of the store. */
+const searchEveryMs = 30_000;
 
 export function KeysPage({ app }: { readonly app: App }) {
   const store = keyStoreNames.find((name) => name === app.route.item[0]);
@@ -37,17 +46,26 @@ async function firstUsedStore(): Promise<KeyStoreName> {
 function Store({ app, store }: { readonly app: App; readonly store: KeyStoreName }) {
   const { item, search } = app.route;
   const [, key] = item;
-  const [isNew, setNew] = useState(false);
+  const [opened, open] = useState<"new" | "delete" | null>(null);
   const pages = usePages(search);
-  const query = { prefix: search, folders: "true", limit: String(shownMax), cursor: pages.cursors.at(-1) };
-  const { response, error, refresh } = useList<Json<"keyPage">>(`/v1/keys/${store}${queryString(query)}`);
+  const isFolder = search === "" || search.endsWith("/");
+  const wanted = isFolder ? { prefix: search, folders: "true" } : { contains: search };
+  const query = { ...wanted, limit: String(shownMax), cursor: pages.cursors.at(-1) };
+  const { response, error, refresh } = useList<Json<"keyPage">>(
+    `/v1/keys/${store}${queryString(query)}`,
+    isFolder ? undefined : searchEveryMs,
+  );
   const { folders = [], keys = [], next } = response ?? {};
   const addressOf = (prefix: string): string => writeRoute({ page: "keys", item: [store], search: prefix });
   const close = (): void => {
-    setNew(false);
+    open(null);
     app.replaceRoute({ item: [store] });
     refresh();
   };
+  const warningOf = (name: string) => <LinkWarning app={app} kind={store} name={name} />;
+  const mayWrite = app.may("write", "keys");
+  const isEmpty = folders.length + keys.length === 0;
+  useReturnToRow(key === undefined ? null : writeRoute({ page: "keys", item, search }));
   return (
     <>
       <h1>Keys</h1>
@@ -63,9 +81,12 @@ function Store({ app, store }: { readonly app: App; readonly store: KeyStoreName
         ))}
       </nav>
       <div class="tools">
-        <Search app={app} label="Prefix of the keys" placeholder="Keys that begin with …" />
-        {app.may("write", "keys") && (
-          <button class="primary" onClick={() => setNew(true)}>
+        <Search app={app} label="Search the keys" placeholder="A part of a name, or a folder/" />
+        {mayWrite && isFolder && search !== "" && !isEmpty && (
+          <button onClick={() => open("delete")}>Delete folder</button>
+        )}
+        {mayWrite && (
+          <button class="primary" onClick={() => open("new")}>
             New key
           </button>
         )}
@@ -79,11 +100,13 @@ function Store({ app, store }: { readonly app: App; readonly store: KeyStoreName
         ))}
       </nav>
       {error !== null && <p class="progress failed">{error.message}</p>}
-      {response !== null && folders.length + keys.length === 0 && (
+      {response !== null && isEmpty && (
         <p class="more quiet">
           {search === ""
             ? `${keyStoreTitles[store]} clients have stored no keys.`
-            : "No key has this prefix."}
+            : isFolder
+              ? "No key has this prefix. Without the last slash, all names are searched."
+              : "No key has this text in its name."}
         </p>
       )}
       <ul class="plain entries">
@@ -97,14 +120,27 @@ function Store({ app, store }: { readonly app: App; readonly store: KeyStoreName
         ))}
         {keys.map((row) => (
           <li key={`key ${row.key}`}>
-            <a href={writeRoute({ page: "keys", item: [store, row.key], search })}>{lastPartOf(row.key)}</a>
+            <a href={writeRoute({ page: "keys", item: [store, row.key], search })}>
+              {response?.folders === undefined ? row.key : lastPartOf(row.key)}
+            </a>
             <span class="quiet">{factsOf(row)}</span>
           </li>
         ))}
       </ul>
       <Pager pages={pages} next={next} labels={["Previous", "Next"]} />
-      {key !== undefined && <KeyDialog key={key} app={app} store={store} name={key} onClose={close} />}
-      {isNew && <NewKeyDialog store={store} prefix={search} onClose={close} />}
+      {key !== undefined && (
+        <KeyDialog key={key} app={app} store={store} name={key} onClose={close}>
+          {warningOf(key)}
+        </KeyDialog>
+      )}
+      {opened === "new" && (
+        <NewKeyDialog store={store} prefix={search} warningOf={warningOf} onClose={close} />
+      )}
+      {opened === "delete" && (
+        <DeleteFolderDialog key={search} store={store} prefix={search} onClose={close}>
+          <LinkWarning app={app} kind={store} name={search} isFolder />
+        </DeleteFolderDialog>
+      )}
     </>
   );
 }

@@ -1,98 +1,138 @@
-/** Dialogs for configurations: one with its earlier versions, a new one, and an import. */
+/** Dialogs for configurations: one with its earlier versions, and a new one. */
 
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import {
   configurationPath,
   typeOfName,
   type Configuration,
   type ConfigurationName,
-  type ImportResult,
+  type ConfigurationVersion,
 } from "../../api/configurations.ts";
-import { counted } from "../../base/lib/in-words.ts";
+import { isServiceName, serviceNameRule } from "../../base/lib/names.ts";
 import { ask } from "../api.ts";
 import type { App } from "../app.ts";
-import { ConfigurationListeners } from "./configuration-listeners.tsx";
-import { Conflict, EditButtons, hasCode, titleOfChange, useEdit } from "./edit.tsx";
-import { FormDialog, TextField, useRequests } from "../components/form-dialog.tsx";
-import { writeRoute } from "../route.ts";
+import { FormDialog, TextField, useRequests, type Requests } from "../components/form-dialog.tsx";
+import type { Language } from "../editor/syntax.ts";
 import { Differences, isFitToSave, languageOf, TextEditor } from "../editor/text-editor.tsx";
 import { mayDiscard } from "../editor/unsaved.ts";
+import { ConfigurationListeners } from "./configuration-listeners.tsx";
+import { Conflict, CreateButtons, EditButtons, OwnChange } from "./conflict.tsx";
+import { useEdit, useNewEdit, type Edit, type Source } from "./edit.ts";
+import { FileButton } from "./file-button.tsx";
+import { textOfBytes } from "./key-value.ts";
+import { mustBeNamespace, queryOf } from "./namespace.ts";
+import { hasCode, refusal } from "./refusal.ts";
 
-interface Props {
+type Content = Pick<ConfigurationVersion, "content" | "type" | "encryptedDataKey">;
+type ConfigurationEdit = Edit<Configuration, Content>;
+
+const textOf = ({ content }: Content): string => content;
+
+function contentOf({ content, type, encryptedDataKey }: Content): Content {
+  return { content, type, encryptedDataKey };
+}
+
+function sourceOf(path: string): Source<Configuration, Content> {
+  return {
+    read: () =>
+      ask<Configuration>(path).catch((error: unknown) => {
+        if (!hasCode(error, "not_found")) throw error;
+        return ask<Configuration>(`${path}&deleted=true`).catch((second: unknown) =>
+          Promise.reject(hasCode(second, "not_found") ? error : second),
+        );
+      }),
+    valueOf: contentOf,
+    isSame: (one, other) =>
+      one.content === other.content &&
+      one.type === other.type &&
+      one.encryptedDataKey === other.encryptedDataKey,
+    isDeleted: ({ deleted }) => deleted !== undefined,
+  };
+}
+
+/** Resolves with false if it was not published. */
+async function put(
+  edit: ConfigurationEdit,
+  action: "create" | "save",
+  {
+    path,
+    value,
+    language,
+  }: { readonly path: string; readonly value: Content; readonly language: Language | null },
+): Promise<boolean> {
+  if (value.content === "") throw refusal("The content must not be empty.");
+  if (!(await isFitToSave(value.content, language))) return false;
+  return edit.write(action, value, (present) => {
+    const condition = present === null ? { ifAbsent: true } : { ifRevision: present.revision };
+    return ask(path, { method: "PUT", body: { ...value, ...condition } });
+  });
+}
+
+/** `children` are warnings about this configuration. */
+export function ConfigurationDialog(props: {
   readonly app: App;
+  readonly name: ConfigurationName;
   readonly onClose: () => void;
-}
-
-const queryOf = (namespace: string): string => `?namespace=${encodeURIComponent(namespace)}`;
-
-/** A namespace comes into being with its first configuration, so a dialog may name a new one. */
-function showNamespace({ route }: App, namespace: string): void {
-  if (namespace !== route.namespace) location.hash = writeRoute({ page: "configurations", namespace });
-}
-
-export function ConfigurationDialog({ app, name, onClose }: Props & { readonly name: ConfigurationName }) {
-  const path = configurationPath(name) + queryOf(app.route.namespace);
+  readonly children: ComponentChildren;
+}) {
+  const { app, name, onClose, children } = props;
+  const { namespace } = app.route;
+  const path = configurationPath(name) + queryOf(namespace);
   const requests = useRequests();
-  const read = (): Promise<Configuration> => ask(path);
-  const readEvenIfDeleted = (): Promise<Configuration> =>
-    read().catch((error: unknown) => {
-      if (!hasCode(error, "not_found")) throw error;
-      return ask<Configuration>(`${path}&deleted=true`).catch(() => Promise.reject(error));
-    });
-  const edit = useEdit(requests, { read, textOf: ({ content }) => content }, readEvenIfDeleted);
+  const edit = useEdit(requests, sourceOf(path));
   /** The position of the version that is compared with the draft; -1 is the published one. */
   const [compared, setCompared] = useState(-1);
-  const dialog = {
-    title: name.dataId,
-    namespace: app.route.namespace,
-    isWide: true,
-    requests,
-    onClose,
-  } as const;
+  const dialog = { title: name.dataId, namespace, isWide: true, requests, onClose } as const;
   if (edit === null) return <FormDialog {...dialog} />;
 
-  const { base, present, draft, texts } = edit;
-  const known = present ?? base;
-  const earlier = known.earlier[compared];
+  const { latest, present, base, draft, conflict } = edit;
+  const earlier = latest?.earlier[compared];
   const mayWrite = app.may("write", "configurations");
-  const isDeleted = known.deleted !== undefined;
+  const isRestorable = present === null && conflict === null;
+  const isEditable = mayWrite && !isRestorable && conflict !== "restore";
   // Many clients publish without a type.
   const language = languageOf(draft.type === "text" ? typeOfName(name.dataId) : draft.type);
 
   const publish = async (): Promise<string> => {
-    const { content, type, encryptedDataKey } = draft;
-    if (!(await isFitToSave(content, language))) return "";
-    const condition = present === null ? { ifAbsent: true } : { ifMd5: present.md5 };
-    const body = { content, type, encryptedDataKey, ...condition };
+    // Somebody else's change of the type stays, unless the user has taken an earlier version with another type.
+    const value = { ...draft, type: draft.type === base.type ? (present ?? base).type : draft.type };
     setCompared(-1);
-    if (!(await edit.write(() => ask(path, { method: "PUT", body })))) return "";
-    await edit.reload();
-    return "Published. Its subscribers are notified.";
+    return (await put(edit, "save", { path, value, language }))
+      ? "Published. Its subscribers are notified."
+      : "";
   };
   const remove = async (): Promise<void> => {
-    if (!confirm(`Delete ${name.dataId} in namespace ${app.route.namespace}? You can restore it later.`))
-      return;
-    if (await edit.write(() => ask(`${path}&ifMd5=${known.md5}`, { method: "DELETE" }))) onClose();
+    if (!confirm(`Delete ${name.dataId} in namespace ${namespace}? You can restore it later.`)) return;
+    if (
+      await edit.write("delete", null, (seen) =>
+        ask(`${path}&ifRevision=${seen!.revision}`, { method: "DELETE" }),
+      )
+    )
+      onClose();
   };
   const restore = async (): Promise<string> => {
-    await ask(`${configurationPath(name)}/restore${queryOf(app.route.namespace)}`, { method: "POST" });
-    await edit.reload();
-    return "Restored. Its subscribers are notified.";
+    const isRestored = await edit.write("restore", base, (seen) =>
+      ask(`${configurationPath(name)}/restore${queryOf(namespace)}&ifRevision=${seen!.revision}`, {
+        method: "POST",
+      }),
+    );
+    return isRestored ? "Restored. Its subscribers are notified." : "";
   };
   const takeEarlier = async (): Promise<string> => {
     if (earlier === undefined || !mayDiscard()) return "";
-    edit.setDraft({ ...known, ...earlier });
+    edit.setDraft(contentOf(earlier));
     setCompared(-1);
     return "That version is in the editor now. Publish it to put it into effect.";
   };
 
-  const buttons = isDeleted ? (
+  const buttons = isRestorable ? (
     <button type="button" class="primary" onClick={() => requests.run(restore)}>
       Restore
     </button>
   ) : (
     <>
-      {earlier !== undefined && (
+      {earlier !== undefined && isEditable && (
         <button type="button" onClick={() => requests.run(takeEarlier)}>
           Restore this version
         </button>
@@ -103,22 +143,15 @@ export function ConfigurationDialog({ app, name, onClose }: Props & { readonly n
   return (
     <FormDialog {...dialog} isUnsaved={edit.isUnsaved} onSubmit={publish} buttons={mayWrite && buttons}>
       <p class="state quiet">
-        {name.group} · {known.type} · published {timeAndToken(known.modifiedAt, known.by)}
-        {known.deleted !== undefined && ` · deleted ${timeAndToken(known.deleted.at, known.deleted.by)}`}
+        {name.group} · {latest === null ? "deleted with its history" : factsOf(latest)}
       </p>
-      <TextEditor
-        label="Content"
-        text={texts.draft}
-        original={texts.base}
-        language={language}
-        onInput={mayWrite && !isDeleted ? (content) => edit.setDraft({ ...draft, content }) : null}
-      />
-      <Conflict edit={edit} />
-      {known.earlier.length > 0 && (
+      {mayWrite && children}
+      <ContentEditor edit={edit} requests={requests} language={language} isEditable={isEditable} />
+      {latest !== null && latest.earlier.length > 0 && (
         <label class="field">
           Compare with
           <select onChange={({ currentTarget }) => setCompared(currentTarget.selectedIndex - 1)}>
-            {[known, ...known.earlier].map(({ modifiedAt, by }, i) => (
+            {[latest, ...latest.earlier].map(({ modifiedAt, by }, i) => (
               <option key={i} selected={i === compared + 1}>
                 {i === 0 ? "the latest version" : `the version of ${timeAndToken(modifiedAt, by)}`}
               </option>
@@ -126,20 +159,25 @@ export function ConfigurationDialog({ app, name, onClose }: Props & { readonly n
           </select>
         </label>
       )}
-      <Differences
-        title={earlier === undefined ? titleOfChange(edit) : "Changes since that version"}
-        before={earlier?.content ?? texts.present}
-        after={texts.draft}
-      />
-      {!isDeleted && (
+      {earlier === undefined ? (
+        <OwnChange edit={edit} textOf={textOf} />
+      ) : (
+        <Differences title="Changes since that version" before={earlier.content} after={draft.content} />
+      )}
+      {present !== null && (
         <ConfigurationListeners
-          key={known.md5}
-          path={`${configurationPath(name)}/listeners${queryOf(app.route.namespace)}`}
-          md5={known.md5}
+          key={present.md5}
+          path={`${configurationPath(name)}/listeners${queryOf(namespace)}`}
+          md5={present.md5}
         />
       )}
     </FormDialog>
   );
+}
+
+function factsOf({ type, modifiedAt, by, deleted }: Configuration): string {
+  const published = `${type} · published ${timeAndToken(modifiedAt, by)}`;
+  return deleted === undefined ? published : `${published} · deleted ${timeAndToken(deleted.at, deleted.by)}`;
 }
 
 function timeAndToken(atMs: number, by: string | null): string {
@@ -147,86 +185,76 @@ function timeAndToken(atMs: number, by: string | null): string {
   return by === null ? at : `${at} by ${by}`;
 }
 
-export function NewConfigurationDialog({ app, onClose }: Props) {
+type FullName = ConfigurationName & { readonly namespace: string };
+
+/** `onClose` gets the name of what was published, or null. `warningOf` gives the warnings about a name. */
+export function NewConfigurationDialog(props: {
+  readonly app: App;
+  readonly onClose: (published: FullName | null) => void;
+  readonly warningOf: (name: FullName) => ComponentChildren;
+}) {
+  const { app, onClose, warningOf } = props;
   const requests = useRequests();
-  const [namespace, setNamespace] = useState(app.route.namespace);
-  const [group, setGroup] = useState("DEFAULT_GROUP");
-  const [dataId, setDataId] = useState("");
-  const [content, setContent] = useState("");
-  const type = typeOfName(dataId);
+  const [name, setName] = useState({ namespace: app.route.namespace, group: "DEFAULT_GROUP", dataId: "" });
+  const path = configurationPath(name) + queryOf(name.namespace);
+  const edit = useNewEdit(sourceOf(path), { content: "", type: "text", encryptedDataKey: "" });
+  const type = typeOfName(name.dataId);
+  const language = languageOf(type);
+  const rename = (field: keyof FullName) => (text: string) => {
+    setName((now) => ({ ...now, [field]: text }));
+    edit.renamed();
+  };
   const publish = async (): Promise<void> => {
-    if (!(await isFitToSave(content, languageOf(type)))) return;
-    const body = { content, type, ifAbsent: true };
-    await ask(configurationPath({ group, dataId }) + queryOf(namespace), { method: "PUT", body });
-    onClose();
-    showNamespace(app, namespace);
+    // A browser would drop `..` from the path, and so ask for something else.
+    if (!isServiceName(name.dataId)) throw refusal(`The data id must have ${serviceNameRule}`);
+    if (!isServiceName(name.group)) throw refusal(`The group must have ${serviceNameRule}`);
+    mustBeNamespace(name.namespace);
+    if (await put(edit, "create", { path, value: { ...edit.draft, type }, language })) onClose(name);
   };
   return (
     <FormDialog
       title="New configuration"
-      isUnsaved={content !== ""}
+      isUnsaved={edit.isUnsaved}
       isWide
       requests={requests}
       onSubmit={publish}
-      onClose={onClose}
-      buttons={<button class="primary">Publish</button>}
+      onClose={() => onClose(null)}
+      buttons={<CreateButtons edit={edit} requests={requests} verb="Publish" onReplace={publish} />}
     >
-      <TextField label="Data id" placeholder="shop.yaml" value={dataId} onInput={setDataId} />
-      <TextField label="Group" value={group} onInput={setGroup} />
-      <TextField label="Namespace" value={namespace} onInput={setNamespace} />
-      <TextEditor
-        label="Content"
-        text={content}
-        original=""
-        language={languageOf(type)}
-        onInput={setContent}
-      />
+      <TextField label="Data id" placeholder="shop.yaml" value={name.dataId} onInput={rename("dataId")} />
+      <TextField label="Group" value={name.group} onInput={rename("group")} />
+      <TextField label="Namespace" value={name.namespace} onInput={rename("namespace")} />
+      {warningOf(name)}
+      <ContentEditor edit={edit} requests={requests} language={language} isEditable />
+      {edit.conflict !== null && <OwnChange edit={edit} textOf={textOf} />}
     </FormDialog>
   );
 }
 
-const ifPresentInWords = { abort: "import nothing", skip: "skip it", overwrite: "overwrite it" };
-
-export function ImportDialog({ app, onClose }: Props) {
-  const requests = useRequests();
-  const [namespace, setNamespace] = useState(app.route.namespace);
-  const [file, setFile] = useState<File | null>(null);
-  const [ifPresent, setIfPresent] = useState("abort");
-  const send = async (): Promise<string> => {
-    const body = new Blob([file ?? ""], { type: "application/zip" });
-    const path = `/v1/configurations/import${queryOf(namespace)}&ifPresent=${ifPresent}`;
-    const { imported, skipped, unrecognized } = await ask<ImportResult>(path, { method: "POST", body });
-    const others = unrecognized.length === 0 ? "" : ` Not recognized: ${unrecognized.join(", ")}.`;
-    return `${counted(imported.length, "configuration")} imported, ${skipped.length} skipped.${others}`;
+function ContentEditor(props: {
+  readonly edit: ConfigurationEdit;
+  readonly requests: Requests;
+  readonly language: Language | null;
+  readonly isEditable: boolean;
+}) {
+  const { edit, requests, language, isEditable } = props;
+  const setContent = (content: string): void => edit.setDraft({ ...edit.draft, content });
+  const load = (bytes: Uint8Array): void => {
+    const content = textOfBytes(bytes);
+    if (content === null) throw refusal("A configuration must be text in UTF-8, and this file is not.");
+    setContent(content);
   };
   return (
-    <FormDialog
-      title="Import configurations"
-      requests={requests}
-      onSubmit={send}
-      onClose={() => (onClose(), showNamespace(app, namespace))}
-      buttons={<button class="primary">Import</button>}
-    >
-      <label class="field">
-        A ZIP that Rollcall or Nacos has exported
-        <input
-          type="file"
-          accept=".zip"
-          required
-          onChange={({ currentTarget }) => setFile(currentTarget.files?.[0] ?? null)}
-        />
-      </label>
-      <TextField label="Into the namespace" value={namespace} onInput={setNamespace} />
-      <label class="field">
-        If a configuration exists
-        <select value={ifPresent} onChange={({ currentTarget }) => setIfPresent(currentTarget.value)}>
-          {Object.entries(ifPresentInWords).map(([choice, words]) => (
-            <option key={choice} value={choice}>
-              {words}
-            </option>
-          ))}
-        </select>
-      </label>
-    </FormDialog>
+    <>
+      <TextEditor
+        label="Content"
+        text={edit.draft.content}
+        language={language}
+        onInput={isEditable ? setContent : null}
+      >
+        {isEditable && <FileButton requests={requests} onBytes={load} />}
+      </TextEditor>
+      <Conflict edit={edit} textOf={textOf} />
+    </>
   );
 }
