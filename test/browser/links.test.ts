@@ -1,4 +1,4 @@
-import { test } from "vitest";
+import { expect, test } from "vitest";
 import { linkContext, startLink } from "../links/in-process.ts";
 import { startRollcall } from "../links/move.ts";
 import { protocols } from "../links/protocols.ts";
@@ -26,4 +26,28 @@ test("the console says what is left at the old registry, and leaves the last wor
   await expectShown(page.getByText("rollcall links status old"));
   await link.stop();
   await expectShown(page.getByText("No process of this link works"));
+});
+
+test("the dialogs warn of a key that a link copies from the old registry, and of no other", async (context) => {
+  const [home, old] = await Promise.all([startRollcall("consul"), startRollcall("consul")]);
+  await fetch(`http://${old.at}/v1/kv/shop/limit`, { method: "PUT", body: "20" });
+  startLink(linkContext(home.url, "old"), {
+    url: `consul://${old.at}`,
+    gateway: `consul://${home.at}`,
+    keys: ["shop/"],
+  });
+  const page = await openPage(context);
+  const warning = page.getByRole("dialog").getByText(/^The link old copies/);
+  const click = (name: string): Promise<void> => page.getByRole("button", { name }).click();
+  await page.goto(`${home.url}/#/keys/consul?q=shop/`);
+  await page.getByRole("link", { name: "limit" }).click();
+  await expectShown(warning);
+  await click("Close");
+  await click("Delete folder");
+  await expectShown(warning);
+  await click("Close");
+  await click("New key");
+  await expectShown(warning);
+  await page.getByLabel("Key", { exact: true }).fill("shopping");
+  await expect.poll(() => warning.count()).toBe(0);
 });

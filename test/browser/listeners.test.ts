@@ -40,3 +40,27 @@ test("a configuration shows how many listeners have its version, and names the o
   for (const client of clients) await report(client, "new");
   await expectShown(page.getByText("14 of 14 listeners have this version."));
 });
+
+test("an edit in the console reaches a gRPC listener, with the line breaks that it had", async (context) => {
+  const cluster = await TestCluster.prepare({ size: 1 });
+  const [member, port] = [cluster.member("n1"), await freePortRun([0, grpcPortOffset])];
+  member.start({ "nacos-listen": `127.0.0.1:${port}` });
+  await cluster.ready();
+  const [name, content] = [{ dataId: "shop", group: "G" }, "a=1\r\nb=2\n"];
+  await cluster.request(member, "PUT", "/v1/configurations/G/shop", { content });
+  const client = new NacosClient(port + grpcPortOffset);
+  client.say("ConnectionSetupRequest", {});
+  const listen = (md5: string) =>
+    client.ask("ConfigBatchListenRequest", { listen: true, configListenContexts: [{ ...name, md5 }] });
+  await listen(md5Of(content));
+  const page = await openPage(context);
+  await page.goto(`${member.clientUrl}/#/configurations/default/G/shop`);
+  await page.getByLabel("Content").press("#");
+  await page.getByRole("button", { name: "Publish" }).click();
+  expect(await client.heard()).toMatchObject(["ConfigChangeNotifyRequest", name]);
+  await expectShown(page.getByText(/^0 of 1 listener/));
+  const [, read] = await client.ask("ConfigQueryRequest", name);
+  expect(read.content).toBe(`#${content}`);
+  await listen(read.md5);
+  await expectShown(page.getByText(/^1 of 1 listener/));
+});
