@@ -243,6 +243,10 @@ async function prepared(
   const page = await openPage(context, { mayFail: true });
   page.on("dialog", (question) => void question.accept());
   await page.addInitScript(`sessionStorage.setItem("rollcall-token", "admin")`);
+  // If the page noticed that `useToken` has changed its rights, it would close the dialog before the click.
+  await page.route(/\/v1\/whoami$/, (route) =>
+    route.continue({ headers: { ...route.request().headers(), authorization: "Bearer admin" } }),
+  );
   await page.goto(`${url()}/#/${at.replace("X", name)}`);
   await open(page, name);
   const dialog = page.getByRole("dialog");
