@@ -223,7 +223,7 @@ const cases: Readonly<Record<string, Case>> = {
   grants: {
     ...ofToken,
     open: inTurn(openLink, typing("read", "keys")),
-    button: "Save the grants",
+    button: "Save",
     command: "tokens change X --read keys",
     again: /^Saved/,
   },

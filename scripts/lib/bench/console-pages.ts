@@ -8,7 +8,6 @@ import { must } from "../../../src/base/lib/assert.ts";
 import { launch, program } from "../../../test/browser/chromium.ts";
 import { bigMember } from "./big-member.ts";
 import { endMembers, untilReady } from "./cluster.ts";
-import type { Options } from "./main.ts";
 import { reportLimit } from "./verdict.ts";
 import { mixed, service } from "./wide/shapes.ts";
 
@@ -46,7 +45,7 @@ const views: Readonly<Record<string, View>> = {
   cluster: { address: "cluster", data: /\/v1\/cluster$/, shows: /in term \d+/ },
 };
 
-export async function consolePages(options: Options): Promise<void> {
+export async function consolePages(options: Readonly<Record<string, string | undefined>>): Promise<void> {
   const [instances, rounds] = [Number(options["count"] ?? 10_000), Number(options["rounds"] ?? 3)];
   const browser = await launch(must(program, "Chromium on the PATH"));
   const root = mkdtempSync(join(tmpdir(), "rollcall-bench-"));

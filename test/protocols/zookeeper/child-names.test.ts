@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { JuteReader, JuteWriter } from "../../../src/base/lib/jute.ts";
 import { ChildNames, longListFrom } from "../../../src/protocols/zookeeper/child-names.ts";
+import { checkProperty } from "../../support/property.ts";
 
 interface Child {
   readonly name: string;
@@ -24,14 +25,15 @@ function listed(encoder: ChildNames, children: readonly Child[]): string[] {
 }
 
 describe("the names of many children", () => {
-  it("are the present ones after children were created, written and deleted", () => {
+  it("are the present ones after children were created, written and deleted", async () => {
     const size = 2 * longListFrom;
     const change = fc.record({
       from: fc.oneof(fc.nat(size), fc.constantFrom(0, size - 1)),
       count: fc.constantFrom(1, 2, 50, longListFrom),
       exists: fc.boolean(),
     });
-    const property = fc.property(fc.array(fc.array(change, { maxLength: 4 }), { maxLength: 6 }), (reads) => {
+    const changesBeforeReads = fc.array(fc.array(change, { maxLength: 4 }), { maxLength: 6 });
+    await checkProperty("child-names", 40, changesBeforeReads, (reads) => {
       const encoder = new ChildNames();
       const slots: (Child | null)[] = Array.from({ length: size }, (_, i) => childOf(i));
       for (const changes of [[], ...reads]) {
@@ -41,7 +43,6 @@ describe("the names of many children", () => {
         expect(listed(encoder, children).join()).toBe(children.map(({ name }) => name).join());
       }
     });
-    fc.assert(property, { numRuns: 40 });
   });
 
   it.each([2, 20])("are read only around a change, among %i thousand", (thousands) => {
