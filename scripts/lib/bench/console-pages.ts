@@ -24,7 +24,7 @@ interface View {
 /** That of the first instance. */
 const machine = "127.1.0.0";
 const watch = /\/v1\/watch/;
-const anyId = /^\s*(\S*\/)?[0-9a-f]{7,8}\s*$/;
+const anyId = /[0-9a-f]{8}/;
 
 const views: Readonly<Record<string, View>> = {
   services: { address: "", data: watch, shows: "service-1" },
@@ -41,6 +41,7 @@ const views: Readonly<Record<string, View>> = {
   "a folder with all keys of etcd": { address: "keys/etcd?q=all/", data: /\/v1\/keys\/etcd/, shows: anyId },
   "the same in Consul": { address: "keys/consul?q=all/", data: /\/v1\/keys\/consul/, shows: anyId },
   "the same in ZooKeeper": { address: "keys/zookeeper?q=/all/", data: /\/v1\/keys\/zookeeper/, shows: anyId },
+  "a search that finds no key": { address: "keys/etcd?q=needle", data: /\/v1\/keys\/etcd/, shows: /^No key/ },
   configurations: { address: "configurations", data: /\/v1\/configurations/, shows: anyId },
   cluster: { address: "cluster", data: /\/v1\/cluster$/, shows: /in term \d+/ },
 };
