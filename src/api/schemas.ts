@@ -425,7 +425,13 @@ export const history = z
   .strictObject({ events: z.array(historyEvent).describe("The newest first."), next })
   .meta({ id: "History" });
 export const recentEvents = z
-  .strictObject({ events: z.array(historyEvent.extend({ service })).describe("The newest first."), next })
+  .strictObject({
+    events: z.array(historyEvent.extend({ service })).describe("The newest first."),
+    next,
+    forgottenBefore: time
+      .optional()
+      .describe("Events before this time may be missing, because a service keeps only its newest 200."),
+  })
   .meta({ id: "RecentEvents" });
 
 export const leases = z

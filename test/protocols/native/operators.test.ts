@@ -111,3 +111,16 @@ test("the history lists events with their reasons, newest first, in pages", asyn
     undefined,
   ]);
 });
+
+test("a search finds the words of a line in all history, which says when it has forgotten events", async () => {
+  const { ask, register, get } = await serve();
+  await ask("PUT", "/v1/services/mail/instances/m1", { body: { host: "10.0.0.9", port: 25 } });
+  await ask("DELETE", "/v1/services/mail/instances/m1");
+  expect((await get("/v1/history")).json.forgottenBefore).toBeUndefined();
+  for (let i = 0; i < 201; i += 1) await register(`a${i}`);
+  const { json } = await get("/v1/history?search=Deregistered+mail/m1+10.0.0.9");
+  expect(json).toEqual({
+    events: [expect.objectContaining({ id: "m1", type: "deregistered" })],
+    forgottenBefore: expect.any(String),
+  });
+});

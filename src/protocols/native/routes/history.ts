@@ -1,5 +1,6 @@
 /** What happened to the instances of a service, or of a whole namespace. */
 
+import { findsEvent } from "../../../api/diagnosis/events.ts";
 import { serviceNameChars } from "../../../base/lib/names.ts";
 import { itemsPerStep, sortInSteps, type Steps } from "../../../base/lib/steps.ts";
 import { inTurns } from "../../../serving/overload/long-work.ts";
@@ -64,6 +65,8 @@ function revisionIn(cursor: string | undefined): number | null {
   return revision;
 }
 
+const searchChars = 256;
+
 export const listRecentEvents: Endpoint = read({
   id: "listRecentEvents",
   policy: policies.listServices,
@@ -72,6 +75,11 @@ export const listRecentEvents: Endpoint = read({
   query: {
     namespace: namespaceParameter,
     prefix: text(serviceNameChars, 0).default("").describe("Only services with this prefix."),
+    search: text(searchChars, 0)
+      .default("")
+      .describe(
+        "Only events that have all these words, in any case, in their line in the console: `SERVICE/ID`, what happened, why, and by whom.",
+      ),
     type: typeParameter,
     limit: integerParameter(1, registryLimits.historyPerService)
       .default(50)
@@ -81,15 +89,16 @@ export const listRecentEvents: Endpoint = read({
   responses: [{ status: 200, description: "One page, newest first.", schema: schemas.recentEvents }],
   handle: async ({ caller, query }) => {
     const { view } = caller;
-    const { namespace = caller.namespace, prefix, type: types = historyTypes, limit, cursor } = query;
+    const { namespace = caller.namespace, prefix, search, type: types = historyTypes, limit, cursor } = query;
     // Events that come during the reading are left out: the services that have been read would lack theirs.
     const beforeRevision = revisionIn(cursor) ?? view.revision + 1;
-    const wanted = { namespace, prefix, types, beforeRevision, limit: limit + 1 };
-    const events = await inTurns(recentEvents(view, wanted), caller);
+    const wanted = { namespace, prefix, search, types, beforeRevision, limit: limit + 1 };
+    const { events, forgottenBefore } = await inTurns(recentEvents(view, wanted), caller);
     const page = events.slice(0, limit);
     return json(200, {
       events: page.map(({ service, event }) => ({ service, ...historyJson(event) })),
       next: nextAfter(page.at(-1)?.event, events.length > limit),
+      forgottenBefore: forgottenBefore === null ? undefined : new Date(forgottenBefore).toISOString(),
     });
   },
 });
@@ -104,26 +113,45 @@ function* recentEvents(
   query: {
     readonly namespace: string;
     readonly prefix: string;
+    readonly search: string;
     readonly types: readonly HistoryEvent["type"][];
     readonly beforeRevision: number;
     readonly limit: number;
   },
-): Steps<readonly ServiceEvent[]> {
-  const { namespace, prefix, types, beforeRevision, limit } = query;
+): Steps<{ readonly events: readonly ServiceEvent[]; readonly forgottenBefore: number | null }> {
+  const { namespace, prefix, search, types, beforeRevision, limit } = query;
   const services = registry.services(namespace, { prefix, after: null, limit: Number.POSITIVE_INFINITY });
   const lastChangedFirst = yield* sortInSteps(services, (left, right) => right.revision - left.revision);
   let newest: readonly ServiceEvent[] = [];
-  for (const [index, { name, revision }] of lastChangedFirst.entries()) {
+  let forgottenBefore: number | null = null;
+  let work = 0;
+  for (const { name, revision } of lastChangedFirst) {
     // The services that follow have changed even earlier.
     if (newest.length === limit && revision < (newest.at(-1)?.event.revision ?? 0)) break;
-    if (index % itemsPerStep === 0) yield;
-    const own = registry
-      .history(namespace, name, { id: null, types, beforeRevision, limit })
+    const kept = registry.history(namespace, name, everything);
+    if (kept.length === everything.limit) forgottenBefore = Math.max(forgottenBefore ?? 0, kept.at(-1)!.at);
+    const own = kept
+      .filter(
+        (event) =>
+          event.revision < beforeRevision && types.includes(event.type) && isFound(search, name, event),
+      )
       .map((event) => ({ service: name, event }));
+    work += 1 + kept.length;
+    if (work >= itemsPerStep) {
+      work = 0;
+      yield;
+    }
     if (own.length === 0) continue;
     newest = [...newest, ...own]
       .toSorted((left, right) => right.event.revision - left.event.revision)
       .slice(0, limit);
   }
-  return newest;
+  return { events: newest, forgottenBefore };
+}
+
+const everything = { id: null, beforeRevision: null, limit: registryLimits.historyPerService };
+
+function isFound(search: string, service: string, event: HistoryEvent): boolean {
+  const name = event.id === null ? service : `${service}/${event.id}`;
+  return search === "" || findsEvent(search, name, historyJson(event));
 }
