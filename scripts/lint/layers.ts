@@ -274,6 +274,8 @@ export const unlimitedUsers: Readonly<Record<string, string>> = {
   "etcd/queue.ts": "a client that has lost its token leaves the queue of a lock",
   "nacos/records.ts": "the records of namespaces, and the history of deleted configurations",
   "native/presence/session.ts": "reports a client that has gone",
+  "native/routes/conditions.ts":
+    "a token may operate a service that it cannot read, and its conditions must hold",
   "native/routes/patches.ts": "finds out whether a patch moves probes, and how large its result is",
   "native/survey.ts": "counts the problems of the whole cluster for the metrics",
   "zookeeper/client.ts": "a node is several keys, so node-rights.ts checks the token",

@@ -77,7 +77,7 @@ export function define(command: Command): void {
     });
 }
 
-/** The API replaces an override whole. A new weight must not end a status that keeps the instance out. */
+/** A new weight must not end a status that keeps the instance out, so the fields that are not named stay. */
 async function change(
   { api }: Context,
   name: InstanceName,
@@ -85,6 +85,28 @@ async function change(
 ): Promise<Json<"changedInstance">> {
   const path = `${instancePath(name)}/override`;
   if (options.clear === true) return api.write<Json<"changedInstance">>("DELETE", path);
+  const { status, weight, tag: tags, reason, for: endsInMs } = options;
+  try {
+    return await api.write<Json<"changedInstance">>("PATCH", path, {
+      status,
+      weight,
+      tags,
+      reason,
+      endsInMs,
+    });
+  } catch (error) {
+    if (!(error instanceof CommandFailure && error.refusal?.code === "method_not_allowed")) throw error;
+    return replaceMerged(api, name, options);
+  }
+}
+
+/** A member of 1.4.0 only replaces an override whole. */
+async function replaceMerged(
+  api: Context["api"],
+  name: InstanceName,
+  options: Options,
+): Promise<Json<"changedInstance">> {
+  const path = `${instancePath(name)}/override`;
   const present = await api
     .get<Json<"singleInstance">>(`${instancePath(name)}?consistency=linearizable`)
     .then(

@@ -27,7 +27,7 @@ import { getLeases } from "./routes/leases.ts";
 import { endLogins, listLogins } from "./routes/logins.ts";
 import { renewMany, renewOne } from "./routes/renewals.ts";
 import { listNamespaces, listServices, removeService } from "./routes/services.ts";
-import { deleteOverride, getSettings, putOverride, putSettings } from "./routes/settings.ts";
+import { deleteOverride, getSettings, patchOverride, putOverride, putSettings } from "./routes/settings.ts";
 import { listAudit } from "./routes/audit.ts";
 import { deleteQuota, listQuotas, putQuota } from "./routes/quotas.ts";
 import { addToken, changeToken, listTokens, removeToken, rotateToken } from "./routes/tokens.ts";
@@ -49,6 +49,7 @@ export const endpoints: readonly Endpoint[] = [
   applyBatch,
   attachPresence,
   putOverride,
+  patchOverride,
   deleteOverride,
   releaseHeld,
   discover,

@@ -184,6 +184,8 @@ export const ruleVersions = {
   largeDeletes: 11,
   /** The kept result of a quota's refusal has a code and values, and no sentence. */
   codedQuotaFailures: 11,
+  /** An override may keep the fields that it does not name, and overrides and traffic splits may have a condition. */
+  conditionalDecisions: 11,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -20,6 +20,11 @@ const failures = {
     code: "precondition_failed",
     inWords: (token) => `somebody has changed the grants of ${token} meanwhile, so nothing was changed`,
   },
+  otherSplit: {
+    code: "precondition_failed",
+    inWords: (service, expected, found) =>
+      `the traffic split of service ${service} was expected to be ${expected}, but it is ${found}`,
+  },
   tooManyDeletes: {
     code: "too_large",
     inWords: (limit) => `the transaction deletes more than ${limit} keys; delete them in parts`,

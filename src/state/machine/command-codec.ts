@@ -261,13 +261,17 @@ function commandFields(command: Command): readonly unknown[] {
     case "changeHolds":
       return [command.change];
     case "setOverride":
-      return [keyFields(command), command.override === null ? null : givenOverrideFields(command.override)];
+      return [
+        keyFields(command),
+        command.override === null ? null : givenOverrideFields(command.override),
+        ...upToLastSet([command.ifRevision ?? null, command.keepsRest ?? null]),
+      ];
     case "setSettings":
       return [
         command.namespace,
         command.service,
         thresholdNames.map((name) => command.changes[name] ?? null),
-        ...laterSettingsFields(command.changes),
+        ...laterSettingsFields(command),
       ];
     case "presence":
       return [
@@ -500,6 +504,8 @@ function readSetOverride(fields: FieldReader): SetOverride {
       reason: given.text(),
       endsInMs: given.integerOrNull(),
     })),
+    ...(isSet(fields) && { ifRevision: fields.integer() }),
+    ...(isSet(fields) && fields.boolean() && { keepsRest: true }),
   };
 }
 
@@ -511,8 +517,12 @@ const thresholdNames = [
 ] as const satisfies readonly (keyof ServiceSettings)[];
 
 /** Null stands for no change. So a check is in a list, which has null if the check is removed. */
-function laterSettingsFields({ trafficSplit, check }: SetSettings["changes"]): readonly unknown[] {
-  return upToLastSet([trafficSplit ?? null, check === undefined ? null : [check && definitionFields(check)]]);
+function laterSettingsFields({ changes: { trafficSplit, check }, ifSplit }: SetSettings): readonly unknown[] {
+  return upToLastSet([
+    trafficSplit ?? null,
+    check === undefined ? null : [check && definitionFields(check)],
+    ifSplit ?? null,
+  ]);
 }
 
 function readSetSettings(fields: FieldReader): SetSettings {
@@ -528,7 +538,13 @@ function readSetSettings(fields: FieldReader): SetSettings {
       check: fields.nested("change", (inner) => inner.nestedOrNull("check", readProbe)),
     }),
   };
-  return { kind: "setSettings", namespace, service, changes };
+  return {
+    kind: "setSettings",
+    namespace,
+    service,
+    changes,
+    ...(isSet(fields) && { ifSplit: readSplit(fields) }),
+  };
 }
 
 function readRemoveService(fields: FieldReader): RemoveService {

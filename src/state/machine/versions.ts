@@ -11,6 +11,10 @@ const needs: { readonly [Kind in CommandKind]?: Needs<Extract<Command, { kind: K
   changeToken: { expectedGrants: ({ ifGrants }) => ifGrants !== undefined },
   patch: { lastingDecisions: ({ changes }) => changes.drainedUntil !== undefined },
   deregister: { reasonsToLeave: ({ reason }) => reason !== undefined },
+  setOverride: {
+    conditionalDecisions: ({ ifRevision, keepsRest }) => ifRevision !== undefined || keepsRest === true,
+  },
+  setSettings: { conditionalDecisions: ({ ifSplit }) => ifSplit !== undefined },
   reportChecks: { heartbeatsOfLiving: ({ unlessCritical }) => unlessCritical === true },
 };
 

@@ -151,6 +151,10 @@ export interface SetOverride extends InstanceKey {
     readonly reason: string;
     readonly endsInMs: number | null;
   } | null;
+  /** Refuse (precondition_failed) unless the instance's revision is this. */
+  readonly ifRevision?: number;
+  /** The override is merged with the present one: see `mergedOverride`. */
+  readonly keepsRest?: true;
 }
 
 export interface SetSettings {
@@ -158,6 +162,8 @@ export interface SetSettings {
   readonly namespace: string;
   readonly service: string;
   readonly changes: Partial<ServiceSettings>;
+  /** Refuse (precondition_failed) unless the traffic split is this, in any order. */
+  readonly ifSplit?: TrafficSplit;
 }
 
 /** Forgets a service that has no instances, with its settings and its history. */

@@ -1,4 +1,4 @@
-// `drain` and `undrain` at a member of 1.4.0, which has neither the field `until` nor a DELETE of the drain.
+// `drain`, `undrain` and `override` at a member of 1.4.0. It has no field `until`, no DELETE of a drain, and no PATCH of an override.
 
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -9,7 +9,7 @@ import { versionBefore } from "../../../src/state/common/versions.ts";
 import { rollcall } from "../commands.ts";
 import { servedMember } from "../served-member.ts";
 
-/** A proxy gives the two refusals in the words of that release. */
+/** A proxy gives the refusals in the words of that release. */
 async function olderMember() {
   const { url, member } = await servedMember();
   member.commandVersion = versionBefore("lastingDecisions");
@@ -23,6 +23,10 @@ async function olderMember() {
     if (method === "DELETE" && path.endsWith("/drain")) {
       const detail =
         "/v1/services/{service}/instances/{id}/drain does not take DELETE, only POST, GET, HEAD.";
+      return refuse(405, { code: "method_not_allowed", detail });
+    }
+    if (method === "PATCH" && path.endsWith("/override")) {
+      const detail = "/v1/services/{service}/instances/{id}/override does not take PATCH, only PUT, DELETE.";
       return refuse(405, { code: "method_not_allowed", detail });
     }
     if (body.includes('"until"')) {
@@ -40,7 +44,8 @@ async function olderMember() {
   const server = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   const run = (line: string) => rollcall(...line.split(" "), "-s", server);
   await run("register web a1 --host 10.0.0.1 --port 80 --ttl 10m");
-  return { run, isDrained: () => member.registry.instances("default", "web")[0]!.drain !== null };
+  const instance = () => member.registry.instances("default", "web")[0]!;
+  return { run, instance, isDrained: () => instance().drain !== null };
 }
 
 test("a drain until the restart and an undrain work", async () => {
@@ -54,4 +59,11 @@ test("a drain that must outlast a restart is refused, with the cause", async () 
   const { status, noted } = await run("drain web/a1 --until undrain");
   expect([status, isDrained()]).toEqual([4, false]);
   expect(noted).toContain("Upgrade all members");
+});
+
+test("a second override keeps the status and the end of the first", async () => {
+  const { run, instance } = await olderMember();
+  await run("override web/a1 --status down --reason disk --for 1h");
+  await run("override web/a1 --weight 5 --reason later");
+  expect(instance().override).toMatchObject({ status: "down", weight: 5, endsAt: expect.any(Number) });
 });

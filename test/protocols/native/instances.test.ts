@@ -226,6 +226,16 @@ test("a drain waits until all watches have the change, and names the members tha
   });
 });
 
+test("the progress of a drain waits for the subscribers on request, and names a member that is late", async () => {
+  const { ask, get, register, member } = await serve();
+  await register("a1");
+  await ask("POST", `${path}/drain`);
+  const progress = async () => (await get(`${path}/drain?subscribers=true`)).json;
+  expect(await progress()).toMatchObject({ allKnow: true });
+  member.unreachable = ["n3"];
+  expect(await progress()).toMatchObject({ allKnow: false, unknownAt: ["n3"] });
+});
+
 test("a drain reports the consumers that poll, and waits for them only on request", async () => {
   const { ask, get, register } = await serve();
   await register("a1");

@@ -31,6 +31,7 @@ const contract = [
   "POST /v1/services/{service}/instances/{id}/drain",
   "GET /v1/services/{service}/instances/{id}/drain",
   "PUT /v1/services/{service}/instances/{id}/override",
+  "PATCH /v1/services/{service}/instances/{id}/override",
   "DELETE /v1/services/{service}/instances/{id}/override",
   "GET /v1/services/{service}/history",
   "GET /v1/services/{service}/explain",

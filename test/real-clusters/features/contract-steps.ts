@@ -120,6 +120,11 @@ export function rows(s: string, peerUrl: string): readonly Step[] {
       body: { weight: 0, reason: "x" },
       gives: [404, "not_registered"],
     }),
+    put(`${a}/override`, {
+      method: "PATCH",
+      body: { status: "down", reason: "disk" },
+      holds: { instance: { weight: 0, status: "down" } },
+    }),
     drop(`${a}/override`),
     post(`${a}/drain`, { reason: "deploy 7", waitMs: 10_000 }, 200, { holds: { propagated: true } }),
     post(`/v1/services/${s}/instances/none/drain`, {}, [404, "not_registered"]),

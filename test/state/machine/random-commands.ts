@@ -209,6 +209,13 @@ const setOverride = fc.record({
   ),
 });
 
+const conditionalOverride = fc
+  .tuple(
+    setOverride,
+    fc.record({ ifRevision: revision, keepsRest: fc.constant(true as const) }, { requiredKeys: [] }),
+  )
+  .map(([command, condition]) => ({ ...command, ...condition }));
+
 /** Names are given as a key and spread afterwards: fast-check cannot spread. */
 function spread<Value extends { readonly key: InstanceKey }>(value: Value): Omit<Value, "key"> & InstanceKey {
   const { key: name, ...rest } = value;
@@ -253,7 +260,9 @@ const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { 
   renewOne: renewOne.map(spread),
   patch: patch.map(spread),
   deregister: deregister.map(spread),
-  setOverride: setOverride.map(spread),
+  setOverride: fc
+    .oneof({ weight: 4, arbitrary: setOverride }, { weight: 1, arbitrary: conditionalOverride })
+    .map(spread),
   renew: fc.record(
     {
       kind: fc.constant("renew" as const),
@@ -286,22 +295,26 @@ const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { 
     kind: fc.constant("changeHolds" as const),
     change: fc.constantFrom("end", "off", "on"),
   }),
-  setSettings: fc.record({
-    kind: fc.constant("setSettings" as const),
-    namespace: fc.constant("default"),
-    service: fc.constantFrom("web", "api", "idle"),
-    changes: fc.record(
-      {
-        protectionMinInstances: fc.nat(5),
-        protectionMaxExpiredPercent: fc.constantFrom(0, 50, 100, 101),
-        protectionWindowMs: fc.constantFrom(1_000, 5_000),
-        protectionHoldMs: fc.constantFrom(1_000, 5_000),
-        trafficSplit: fc.array(fc.tuple(fc.constantFrom("1", "2"), fc.nat(60)), { maxLength: 3 }),
-        check: maybe(fc.constant({ ...tcpCheck, id: serviceCheckId })),
-      },
-      { requiredKeys: [] },
-    ),
-  }),
+  setSettings: fc.record(
+    {
+      kind: fc.constant("setSettings" as const),
+      namespace: fc.constant("default"),
+      service: fc.constantFrom("web", "api", "idle"),
+      changes: fc.record(
+        {
+          protectionMinInstances: fc.nat(5),
+          protectionMaxExpiredPercent: fc.constantFrom(0, 50, 100, 101),
+          protectionWindowMs: fc.constantFrom(1_000, 5_000),
+          protectionHoldMs: fc.constantFrom(1_000, 5_000),
+          trafficSplit: fc.array(fc.tuple(fc.constantFrom("1", "2"), fc.nat(60)), { maxLength: 3 }),
+          check: maybe(fc.constant({ ...tcpCheck, id: serviceCheckId })),
+        },
+        { requiredKeys: [] },
+      ),
+      ifSplit: fc.constantFrom([], [], [["1", 0] as const]),
+    },
+    { requiredKeys: ["kind", "namespace", "service", "changes"] },
+  ),
   presence: fc.record({
     kind: fc.constant("presence" as const),
     change: fc.constantFrom("attach", "attach", "break"),

@@ -225,6 +225,20 @@ export const examples: Readonly<Record<string, Example>> = {
       changed: true,
     },
   },
+  patchOverride: {
+    body: { weight: 3, reason: "larger machine" },
+    response: {
+      instance: {
+        ...single,
+        weight: 3,
+        revision: 43,
+        override: { weight: 3, reason: "larger machine" },
+        declared: { weight: 1 },
+      },
+      revision: 43,
+      changed: true,
+    },
+  },
   deleteOverride: { response: { instance: { ...single, revision: 44 }, revision: 44, changed: true } },
   discoverInstances: {
     query: "tag=blue&order=near&nearZone=eu-1a",

@@ -17,7 +17,7 @@ import type { InstanceKey } from "../../../state/registry/model.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";
 import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
-import { integerParameter } from "../../../serving/listeners/http/parameters.ts";
+import { flagParameter, integerParameter } from "../../../serving/listeners/http/parameters.ts";
 import {
   ifAbsentHeader,
   ifMatchHeader,
@@ -29,6 +29,7 @@ import { serviceName } from "../../../serving/input/schema-parts.ts";
 import { drainRequest, instancePatch, instanceRegistration, toChanges } from "../schema/request-schemas.ts";
 import { toDeclaration } from "../../../serving/input/registration.ts";
 import { toMonitoring } from "../schema/checks.ts";
+import { ifRevisionParameter } from "./conditions.ts";
 import { completePatch, drainPatch, undrainPatch } from "./patches.ts";
 
 const path = "/v1/services/{service}/instances/{id}";
@@ -209,6 +210,7 @@ export const undrain: Endpoint = write({
   path: `${path}/drain`,
   summary: "End the drain of an instance. It gets calls again, unless it is out of use for another reason.",
   params,
+  query: { ifRevision: ifRevisionParameter },
   body: noBody,
   responses: [
     {
@@ -218,9 +220,10 @@ export const undrain: Endpoint = write({
       isTagged: true,
     },
   ],
-  errors: ["not_registered", "storage_full"],
+  errors: ["not_registered", "precondition_failed", "storage_full"],
   handle: async (call) => {
-    const patched = await call.write(undrainPatch(call.caller, keyInPath(call)));
+    const { ifRevision = null } = call.query;
+    const patched = await call.write({ ...undrainPatch(call.caller, keyInPath(call)), ifRevision });
     return json(200, changedJson(patched, call), tagOf(patched));
   },
 });
@@ -228,6 +231,7 @@ export const undrain: Endpoint = write({
 /** A timer may fire this much early. */
 const timerSlackMs = 10;
 const askEveryMs = 500;
+const subscribersMs = 5_000;
 
 /** Waits until `untilMs` at most. Undefined if the instance has left meanwhile. */
 async function pollingAfterDrain(
@@ -256,7 +260,16 @@ export const drainProgress: Endpoint = read({
   summary:
     "Which consumers have not polled the service since the instance last changed. After a drain, repeat it until `remainingMs` is 0.",
   params,
+  query: {
+    subscribers: flagParameter.describe(
+      "First waits up to 5 s until every open watch has been sent the change. A member that is late is in `unknownAt`.",
+    ),
+  },
   responses: [{ status: 200, description: "The consumers of all members.", schema: schemas.polling }],
   errors: ["not_registered"],
-  handle: async (call) => json(200, await call.caller.cluster.polling(keyInPath(call))),
+  handle: async (call) => {
+    const { cluster, view, core } = call.caller;
+    const late = call.query.subscribers ? await cluster.awaitSubscribers(view.revision, subscribersMs) : [];
+    return json(200, late.length > 0 ? notAsked(late, core.traits) : await cluster.polling(keyInPath(call)));
+  },
 });

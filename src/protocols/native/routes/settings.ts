@@ -8,6 +8,7 @@ import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { changedJson, settingsJson, tagOf } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
 import { override, settingsChange, toSettings } from "../schema/request-schemas.ts";
+import { ifRevisionParameter, overrideForAll, settingsForAll } from "./conditions.ts";
 
 const settingsPath = "/v1/services/{service}/settings";
 const overridePath = "/v1/services/{service}/instances/{id}/override";
@@ -37,11 +38,18 @@ export const putSettings: Endpoint = write({
   responses: [
     { status: 200, description: "All settings, after the change.", schema: schemas.serviceSettings },
   ],
-  errors: ["storage_full"],
+  errors: ["precondition_failed", "storage_full"],
   handle: async (call) => {
-    const { namespace, params, body } = call;
-    const command = { namespace, service: params.service, changes: toSettings(body) };
-    const { settings, revision } = await call.write({ kind: "setSettings", ...command });
+    const { ifTrafficSplit, ...changes } = call.body;
+    const { settings, revision } = await call.write(
+      await settingsForAll(call.caller, {
+        kind: "setSettings",
+        namespace: call.namespace,
+        service: call.params.service,
+        changes: toSettings(changes),
+        ...(ifTrafficSplit !== undefined && { ifSplit: Object.entries(ifTrafficSplit) }),
+      }),
+    );
     return json(200, { settings: settingsJson(settings), revision });
   },
 });
@@ -72,6 +80,41 @@ export const putOverride: Endpoint = write({
   },
 });
 
+export const patchOverride: Endpoint = write({
+  id: "patchOverride",
+  policy: policies.operateService,
+  method: "PATCH",
+  path: overridePath,
+  summary:
+    "Override the weight, tags or status, and keep the other fields of the present override. If a field stays, so does the end of the override, unless the body has `endsInMs`.",
+  params: { service: serviceName, id: serviceName },
+  query: { ifRevision: ifRevisionParameter },
+  body: body(override),
+  responses: [
+    {
+      status: 200,
+      description: "The instance with the override.",
+      schema: schemas.changedInstance,
+      isTagged: true,
+    },
+  ],
+  errors: ["not_registered", "precondition_failed", "storage_full"],
+  handle: async (call) => {
+    const { weight = null, tags = null, status = null, reason, endsInMs = null } = call.body;
+    const { ifRevision } = call.query;
+    const result = await call.write(
+      await overrideForAll(call.caller, {
+        kind: "setOverride",
+        ...keyInPath(call),
+        override: { weight, tags, status, reason, endsInMs },
+        keepsRest: true,
+        ...(ifRevision !== undefined && { ifRevision }),
+      }),
+    );
+    return json(200, changedJson(result, call), tagOf(result));
+  },
+});
+
 export const deleteOverride: Endpoint = write({
   id: "deleteOverride",
   policy: policies.operateService,
@@ -79,6 +122,7 @@ export const deleteOverride: Endpoint = write({
   path: overridePath,
   summary: "Remove the override of an instance.",
   params: { service: serviceName, id: serviceName },
+  query: { ifRevision: ifRevisionParameter },
   body: noBody,
   responses: [
     {
@@ -88,9 +132,17 @@ export const deleteOverride: Endpoint = write({
       isTagged: true,
     },
   ],
-  errors: ["not_registered"],
+  errors: ["not_registered", "precondition_failed"],
   handle: async (call) => {
-    const result = await call.write({ kind: "setOverride", ...keyInPath(call), override: null });
+    const { ifRevision } = call.query;
+    const result = await call.write(
+      await overrideForAll(call.caller, {
+        kind: "setOverride",
+        ...keyInPath(call),
+        override: null,
+        ...(ifRevision !== undefined && { ifRevision }),
+      }),
+    );
     return json(200, changedJson(result, call), tagOf(result));
   },
 });

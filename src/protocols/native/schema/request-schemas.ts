@@ -199,6 +199,9 @@ export const settingsChange = strict({
     .optional()
     .describe("How long protection keeps an overdue instance."),
   trafficSplit: trafficSplit.optional(),
+  ifTrafficSplit: trafficSplit
+    .optional()
+    .describe("Refuse with `precondition_failed` unless this is the present split. `{}` stands for none."),
   check: serviceCheck
     .nullable()
     .optional()
@@ -248,7 +251,9 @@ export function toChanges(body: InstancePatch): Patch["changes"] {
   });
 }
 
-export function toSettings(body: z.output<typeof settingsChange>): Partial<ServiceSettings> {
+export function toSettings(
+  body: Omit<z.output<typeof settingsChange>, "ifTrafficSplit">,
+): Partial<ServiceSettings> {
   return withoutUndefined({
     ...body,
     trafficSplit: body.trafficSplit && Object.entries(body.trafficSplit),

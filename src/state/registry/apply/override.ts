@@ -10,13 +10,18 @@ import { changeInstance, notRegistered, type Context } from "./change.ts";
 import { failure, type Failure } from "../../common/failure.ts";
 import { isInForce } from "../../common/versions.ts";
 import { overrideTagBytes } from "../size.ts";
-
-type GivenOverride = NonNullable<SetOverride["override"]>;
+import { mergedOverride, type GivenOverride } from "../partial-changes.ts";
+import { checkRevision } from "./preconditions.ts";
 
 export function applySetOverride(context: Context, command: SetOverride): RegistryResult {
   const registration = context.state.catalog.find(command);
   if (registration === null) return notRegistered(command);
-  const given = command.override;
+  const outdated = checkRevision(command, registration, command.ifRevision ?? null);
+  if (outdated !== null) return outdated;
+  const given =
+    command.override !== null && command.keepsRest === true
+      ? mergedOverride(registration.instance.override, command.override, context.state.now)
+      : command.override;
   const fault = given === null ? null : overrideFault(context, given);
   if (fault !== null) return failure("invalid_argument", fault, registration.instance.revision);
 

@@ -14,6 +14,7 @@ import { changeService, type Context } from "./change.ts";
 import { applyServiceCheck } from "./checks.ts";
 import { failure } from "../../common/failure.ts";
 import { isInForce } from "../../common/versions.ts";
+import { checkSplit } from "../partial-changes.ts";
 import { bytesOfService, bytesOfSettings } from "../size.ts";
 
 const settingNames = Object.keys(defaultServiceSettings) as (keyof ServiceSettings)[];
@@ -25,6 +26,8 @@ export function applySetSettings(context: Context, command: SetSettings): Regist
   if (wrongName !== null) return failure("invalid_argument", wrongName);
   const present =
     state.catalog.service(command.namespace, command.service)?.effectiveSettings ?? defaultServiceSettings;
+  const outdated = checkSplit(command, present.trafficSplit);
+  if (outdated !== null) return outdated;
   const { trafficSplit = present.trafficSplit } = command.changes;
   const settings: ServiceSettings = {
     ...present,

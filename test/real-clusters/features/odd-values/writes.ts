@@ -58,6 +58,7 @@ function instanceWrites(): readonly Write[] {
     http("native", `POST ${path}/drain`, { names, body: { reason: "why", waitMs: 0 } }, present),
     http("native", `DELETE ${path}/drain`, { names }, present),
     override,
+    http("native", `PATCH ${path}/override`, { names, body: { weight: 2, reason: "why" } }, override),
     http("native", `DELETE ${path}/override`, { names }, override),
     http("native", `DELETE ${path}`, async (at) => ({
       names,
