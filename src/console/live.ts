@@ -1,10 +1,10 @@
 /** Follows the watch of one namespace into `registry.ts`, and reconnects. It lasts as long as the rights of the page. */
 
-import type { Json, RecentEvent, ServiceSettings } from "../api/types.ts";
+import type { Json, ServiceSettings } from "../api/types.ts";
 import { servicePath, servicesPath } from "../client/cluster/paths.ts";
 import { backoffMs } from "../base/lib/backoff.ts";
 import { ApiError, ask, isTemporary, noAnswer, send } from "./api.ts";
-import { WatchedRegistry, type Departure } from "./registry.ts";
+import { WatchedRegistry } from "./registry.ts";
 import { patienceMs, silentMsMax, type Failure, type Session } from "./session.ts";
 
 const detailsEveryMs = 2_000;
@@ -15,7 +15,7 @@ export class Live {
   readonly namespace: string;
   readonly #session: Session;
   readonly #onChange: () => void;
-  /** Services that seem to have been stopped just now. */
+  /** Services whose last instance has left just now. */
   readonly #emptied = new Set<string>();
   readonly #end = new AbortController();
   /** A snapshot ends the requests that complete the one before it. */
@@ -123,13 +123,13 @@ export class Live {
   #received(event: Json<"watchEvent">): void {
     this.registry.apply(event, Date.now());
     if (event.type !== "goaway") [this.#heardMs, this.#broken] = [Date.now(), null];
-    if (event.type === "delete" && this.registry.services.get(event.service)?.isStopped === true)
+    if (event.type === "delete" && this.registry.services.get(event.service)?.instances.size === 0)
       this.#emptied.add(event.service);
     if (event.type === "snapshot") void this.#complete();
     this.#onChange();
   }
 
-  /** Requests what the watch leaves out: protected and empty services, and instances that left earlier. */
+  /** Requests what the watch leaves out: protected and empty services. */
   async #complete(): Promise<void> {
     this.#completing.abort();
     this.#completing = new AbortController();
@@ -146,16 +146,11 @@ export class Live {
   }
 
   async #askForRest(signal: AbortSignal): Promise<void> {
-    const { events } = await ask<Json<"recentEvents">>(
-      `/v1/history?${this.place}&type=expired&type=deregistered&limit=200`,
-      { signal },
-    );
-    this.registry.addDepartures(events.map(departureOf));
     await addList(this.registry, this.place, this.#cursor, signal);
     this.#onChange();
   }
 
-  /** A watch reports a broken connection as a deregistration. Only the list of services tells them apart. */
+  /** A watch does not say when an instance left, and reports a broken connection as a deregistration. The list of services has both. */
   async #askWhyEmpty(): Promise<void> {
     const signal = AbortSignal.timeout(detailsEveryMs);
     for (const name of this.#emptied) {
@@ -227,10 +222,6 @@ async function addList(
     registry.addListed(page);
     next = page.next;
   }
-}
-
-function departureOf({ revision, at, type, service, id = "" }: RecentEvent): Departure {
-  return { revision, service, id, atMs: Date.parse(at), isExpired: type === "expired" };
 }
 
 async function* linesOf({ body }: Response, onData: () => void): AsyncGenerator<string> {

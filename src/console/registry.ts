@@ -11,16 +11,6 @@ import { noInstances } from "../base/lib/instance-counts.ts";
 import type { TrafficSplitJson } from "../base/lib/traffic-split.ts";
 import { compareNames } from "./order.ts";
 
-/** An instance that has left. */
-export interface Departure {
-  readonly revision: number;
-  readonly service: string;
-  readonly id: string;
-  /** Milliseconds since 1970, by this browser's clock or the member's. */
-  readonly atMs: number;
-  readonly isExpired: boolean;
-}
-
 export class Service {
   readonly namespace: string;
   readonly name: string;
@@ -114,9 +104,7 @@ export function count(instances: Iterable<InstanceJson>): Counts {
   };
 }
 
-/** Departures are remembered up to this number. */
-const departuresMax = 500;
-/** And empty services up to this one. */
+/** Empty services are remembered up to this number. */
 const emptiesMax = 1_000;
 
 export class WatchedRegistry {
@@ -128,8 +116,8 @@ export class WatchedRegistry {
   readonly services = new Map<string, Service>();
   /** The names of services that became empty, the oldest first. */
   readonly #emptied = new Set<string>();
-  /** The newest first. */
-  departures: readonly Departure[] = [];
+  /** For each reason to leave: no instance has left for it after this revision. */
+  readonly leftRevision = { expired: 0, deregistered: 0 };
 
   constructor(namespace: string) {
     this.#namespace = namespace;
@@ -152,8 +140,8 @@ export class WatchedRegistry {
         service.lastInstance = { id, reason, at: new Date(nowMs).toISOString() };
         service.changed(revision);
         if (service.instances.size === 0) this.#keepEmpty(service.name);
-        const left = { revision, service: service.name, id, atMs: nowMs, isExpired: reason === "expired" };
-        return this.addDepartures([left]);
+        this.leftRevision[reason] = revision;
+        return;
       }
       case "service": {
         const service = this.service(event.service);
@@ -187,13 +175,6 @@ export class WatchedRegistry {
     }
   }
 
-  addDepartures(added: readonly Departure[]): void {
-    const known = new Set(this.departures.map(({ revision }) => revision));
-    this.departures = [...added.filter(({ revision }) => !known.has(revision)), ...this.departures]
-      .toSorted((left, right) => right.revision - left.revision)
-      .slice(0, departuresMax);
-  }
-
   #replace({
     services,
     trafficSplits = {},
@@ -201,6 +182,7 @@ export class WatchedRegistry {
   }: Extract<Json<"watchEvent">, { type: "snapshot" }>): void {
     this.isLoaded = true;
     this.services.clear();
+    this.leftRevision.expired = this.leftRevision.deregistered = revision;
     for (const [name, instances] of Object.entries(services)) {
       const service = this.service(name);
       for (const instance of instances) service.instances.set(instance.id, instance);

@@ -11,6 +11,7 @@ import { accessRights } from "../../src/base/lib/access-token.ts";
 import { rollcall, type Ended } from "../cli/commands.ts";
 import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectShown, openPage, useBrowser } from "./browser.ts";
+import { conditionIn, untilConditionIsNew } from "./every-action.ts";
 
 useBrowser();
 
@@ -91,6 +92,8 @@ const instances = ["v1", "v2"].map(
   (version, i) => `register X a${i + 1} --host X --port 8${i} --version ${version} --ttl 1h`,
 );
 const done = /^Done/;
+/** The dialog has no button then. */
+const gone = /is no longer registered\.$/;
 const ofService = { given: instances, at: "services/default/X", shown: "instances X", again: done };
 const ofMachine = { ...ofService, at: "machines/default/X" };
 const ofSplit = { ...ofService, shown: "split X" };
@@ -124,7 +127,7 @@ const cases: Readonly<Record<string, Case>> = {
     given: [...instances, "override X/a1 --status down --reason why"],
     command: "override X/a1 --clear",
   },
-  deregister: { ...onInstance("Deregister"), command: "deregister X/a1", again: /^Nothing was changed/ },
+  deregister: { ...onInstance("Deregister"), command: "deregister X/a1", again: gone },
   "drain-machine": {
     ...ofMachine,
     open: clicking("Drain the machine"),
@@ -269,6 +272,7 @@ test.for(Object.entries(cases))(
     for (const each of [name, twin]) await runAll(one.given, each);
     const [first, old] = [await prepared(context, one, name), await prepared(context, one, name)];
     const before = await stateOf(one.shown, name);
+    const condition = await conditionIn(old.dialog);
     await runAll([one.command], twin);
     const wanted = await stateOf(one.shown, twin);
     expect(wanted).not.toBe(before);
@@ -282,7 +286,8 @@ test.for(Object.entries(cases))(
     await first.submit.dblclick();
     await expect.poll(() => stateOf(one.shown, name)).toBe(wanted);
 
-    await old.submit.click();
+    await untilConditionIsNew(old.dialog, condition);
+    if (one.again !== gone) await old.submit.click();
     await old.says(one.again);
     expect(await stateOf(one.shown, name)).toBe(wanted);
   },
@@ -307,7 +312,7 @@ test("a rotation needs the right, happens once for a double click, and fails for
 
 test("a release needs the right, and does not report an instance as released that has left", async (context) => {
   const name = "held";
-  const release = { ...onInstance("Release"), again: /held\/a1 was not released/ };
+  const release = { ...onInstance("Release"), again: gone };
   const silent = [3, 2, 1].map((n) => `register X a${n} --host X --port ${n} --ttl 1s`);
   await runAll(["settings X --create --min-instances 2 --max-expired 0 --hold 10m", ...silent], name);
   await expect.poll(async () => (await run("instances X/a1 -o json", name)).printed).toContain('"held":');
@@ -318,7 +323,6 @@ test("a release needs the right, and does not report an instance as released tha
   await useToken(first.page, "admin");
   await first.submit.dblclick();
   await first.says(done);
-  await old.submit.click();
   await old.says(release.again);
   expect((await run("holds release X/a1", name)).status).toBe(3);
 });
@@ -333,6 +337,7 @@ test.for([
     await runAll(one.given, name);
     const { submit, says } = await prepared(context, one, name);
     await runAll([line], name);
+    await says(/overridden by an operator/);
     await submit.click();
     await says(text);
     expect((await run(one.command, name)).status).toBe(4);

@@ -16,10 +16,7 @@ test("the registry follows the events of a watch", () => {
   expect(web.health).toBe("none");
   registry.apply({ ...gone, revision: 8, id: "a2", reason: "deregistered" }, 2_000);
   expect(web.health).toBe("empty");
-  expect(registry.departures.map(({ id, isExpired }) => [id, isExpired])).toEqual([
-    ["a2", false],
-    ["a1", true],
-  ]);
+  expect(registry.leftRevision).toEqual({ expired: 7, deregistered: 8 });
   expect(registry.revision).toBe(8);
 });
 

@@ -2,7 +2,8 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { asCommand, asCurl, type Action, type Input } from "./actions.ts";
+import { asCommand, asCurl, type Action, type ActionKind, type Input } from "./action.ts";
+import { Changes, changesSince, LastInstances, NamedInstances } from "./consequences.tsx";
 import { memberUrl, token } from "../api.ts";
 import type { App } from "../app.ts";
 import { Code } from "../components/code.tsx";
@@ -14,44 +15,89 @@ import { runAction, type Progress } from "./run-action.ts";
 export function ActionDialog(props: {
   readonly app: App;
   readonly title: string;
+  /** As they are now, also those that are not offered. */
   readonly actions: readonly Action[];
-  /** The present weight. */
-  readonly weight?: number;
-  /** The present share of each version. */
-  readonly shares?: Input["shares"];
+  /** The only one that the dialog offers. */
+  readonly only?: ActionKind;
+  /** Why nothing can be done, if the object of the actions is gone. */
+  readonly gone?: string | undefined;
+  /** Follows the report of a success. */
+  readonly caveat?: string | undefined;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }) {
-  const { app, title, weight = 1, shares = {}, onClose, children } = props;
+  const { app, title, actions, only, gone, caveat = "", onClose, children } = props;
   const dialog = useRef<HTMLDialogElement>(null);
   const closing = useRef<HTMLButtonElement>(null);
   useEffect(() => dialog.current?.showModal(), []);
   // Kept from the moment when the dialog opened, so that no choice moves away under the pointer.
-  const [actions] = useState(() => props.actions.filter(({ right }) => app.may(right)));
-  const [action, setAction] = useState<Action | undefined>(actions[0]);
-  const [input, setInput] = useState<Input>({ reason: "", forMs: null, weight, shares });
+  const [offered] = useState(() =>
+    actions.filter(
+      ({ kind, isOffered, right }) => (only === undefined ? isOffered : kind === only) && app.may(right),
+    ),
+  );
+  const [chosen, choose] = useState(offered[0]?.kind);
+  const action = actions.find(({ kind }) => kind === chosen);
+  const [typed, setTyped] = useState<Partial<Input>>({});
+  const initial = offered.find(({ kind }) => kind === chosen)?.initial;
+  const input: Input = { reason: "", forMs: null, weight: 1, shares: {}, ...initial, ...typed };
   const [progress, setProgress] = useState<Progress | null>(null);
   /** Ends the wait of the action that was run last. */
   const running = useRef<AbortController | null>(null);
   useEffect(() => () => running.current?.abort(), []);
 
+  /** What the user has seen: the actions when the dialog opened, or after the user's own last change. */
+  const [seen, setSeen] = useState(actions);
+  const isBusy = progress?.kind === "waiting";
+  const isDone = progress?.kind === "done";
+  const changes =
+    action === undefined || isBusy || isDone || gone !== undefined || action.isInEffect?.(input) === true
+      ? []
+      : changesSince(
+          seen.find(({ kind }) => kind === chosen),
+          action,
+        );
+  /** The changes for which a click has been refused. The next click confirms them. */
+  const [refused, setRefused] = useState("");
+  const isConfirming = changes.length > 0 && refused === JSON.stringify(changes);
+  const canRun = action !== undefined && !isDone && (gone === undefined || isBusy);
+  // The button that had the focus is gone then.
+  useEffect(() => {
+    if (!canRun) closing.current?.focus();
+  }, [canRun]);
+
   const run = async (event: Event): Promise<void> => {
     event.preventDefault();
-    if (action === undefined || progress?.kind === "waiting") return;
+    if (!canRun || isBusy) return;
+    if (changes.length > 0 && !isConfirming) {
+      setRefused(JSON.stringify(changes));
+      dialog.current?.querySelector("[aria-label=Changes]")?.scrollIntoView({ block: "nearest" });
+      const text =
+        "Nothing was changed, because somebody else has made a change meanwhile. Compare both sides.";
+      return setProgress({ kind: "failed", text });
+    }
     setProgress({ kind: "waiting", text: "Waiting until it is in effect …" });
     const { signal } = (running.current = new AbortController());
     const ended = await runAction(app.live, action, input, signal, (text) =>
       setProgress({ kind: "waiting", text }),
     );
     if (signal.aborted) return;
+    // The actions must have the change before the user can go on.
+    app.draw();
     setProgress(ended);
-    // The button that had the focus is gone then.
-    if (ended.kind === "done") closing.current?.focus();
+  };
+  const switchTo = (kind: ActionKind): void => {
+    running.current?.abort();
+    if (isDone || isBusy) setSeen(actions);
+    choose(kind);
+    setProgress(null);
   };
   const close = (): void => {
+    // The browser has given the focus back to the button that opened the dialog, unless that is gone.
+    const focused = document.activeElement;
+    if (focused === document.body || dialog.current?.contains(focused) === true)
+      document.querySelector<HTMLElement>("#main")?.focus({ preventScroll: true });
     onClose();
-    // The browser gives the focus back to the row, unless that is gone too.
-    if (document.activeElement === document.body) document.querySelector<HTMLElement>("#main")?.focus();
   };
 
   return (
@@ -66,13 +112,14 @@ export function ActionDialog(props: {
             <p>Your token may not change anything here.</p>
           ) : (
             <>
-              <Choices
-                actions={actions}
-                chosen={action}
-                onChoose={(one) => (running.current?.abort(), setAction(one), setProgress(null))}
-              />
-              <p>{action.meaning}</p>
-              <Fields action={action} input={input} onInput={(change) => setInput({ ...input, ...change })} />
+              {gone === undefined && <Choices actions={offered} chosen={action.kind} onChoose={switchTo} />}
+              <Changes changes={changes} />
+              {gone === undefined && !isDone && (
+                <LastInstances registry={app.live.registry} instances={action.takesOut ?? []} />
+              )}
+              {gone === undefined && <p>{action.meaning}</p>}
+              <Fields action={action} input={input} onInput={(change) => setTyped({ ...typed, ...change })} />
+              {action.instances !== undefined && <NamedInstances instances={action.instances} />}
               <details>
                 <summary>The same from a terminal</summary>
                 <Code text={asCommand(action.command(input), memberUrl)} />
@@ -87,15 +134,24 @@ export function ActionDialog(props: {
           )}
         </div>
         <p role="status" class={`progress ${progress?.kind ?? ""}`}>
-          {progress?.text}
+          {isDone
+            ? `${progress.text} ${caveat}`.trimEnd()
+            : isBusy
+              ? progress.text
+              : (gone ?? progress?.text)}
         </p>
         <div class="buttons">
           <button ref={closing} type="button" onClick={() => dialog.current?.close()}>
             Close
           </button>
-          {action !== undefined && progress?.kind !== "done" && (
-            <button class="primary" aria-disabled={progress?.kind === "waiting"}>
-              {action.title}
+          {canRun && (
+            // The second click of a double click must not confirm a change that the user has not read.
+            <button
+              class="primary"
+              aria-disabled={isBusy}
+              onClick={(event) => event.detail > 1 && event.preventDefault()}
+            >
+              {isConfirming ? `${action.title} anyway` : action.title}
             </button>
           )}
         </div>
@@ -106,8 +162,8 @@ export function ActionDialog(props: {
 
 function Choices(props: {
   readonly actions: readonly Action[];
-  readonly chosen: Action;
-  readonly onChoose: (action: Action) => void;
+  readonly chosen: ActionKind;
+  readonly onChoose: (kind: ActionKind) => void;
 }) {
   const { actions, chosen, onChoose } = props;
   if (actions.length === 1) return null;
@@ -116,7 +172,12 @@ function Choices(props: {
       <legend class="hidden">What to do</legend>
       {actions.map((one) => (
         <label key={one.title}>
-          <input type="radio" name="action" checked={one === chosen} onChange={() => onChoose(one)} />
+          <input
+            type="radio"
+            name="action"
+            checked={one.kind === chosen}
+            onChange={() => onChoose(one.kind)}
+          />
           {one.title}
         </label>
       ))}
@@ -190,7 +251,7 @@ function Fields(props: {
           >
             {Object.entries(lengths).map(([words, ms]) => (
               <option key={words} selected={ms === input.forMs}>
-                {words}
+                {ms === null && action.keepsEnd === true ? "As long as the present override" : words}
               </option>
             ))}
           </select>

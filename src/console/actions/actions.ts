@@ -1,128 +1,91 @@
-/**
- * The actions of an operator: their meaning, the request, and the same as a command. Everything shown before the
- * click is made from the request that the click sends.
- */
+/** The actions of an operator, except drains: their meaning, the request, and the same as a command. */
 
-import type { InstanceJson, Json } from "../../api/types.ts";
+import type { InstanceJson } from "../../api/types.ts";
 import { instancePath, servicePath } from "../../client/cluster/paths.ts";
-import type { AccessRight } from "../../base/lib/access-token.ts";
-import { registersAgain, remarkOn } from "../../api/diagnosis/service.ts";
-import { rollcall } from "../../base/lib/own-command.ts";
+import { registersAgain } from "../../api/diagnosis/service.ts";
 import { releasedMax } from "../../base/lib/hold-causes.ts";
-import { counted } from "../../base/lib/in-words.ts";
-import { shellWord, writeInstance, writeName } from "../../base/lib/written-names.ts";
+import { hostAndPort } from "../../base/lib/host-and-port.ts";
+import { isElection } from "../../base/lib/reserved.ts";
+import { writeSplit, type TrafficSplitJson } from "../../base/lib/traffic-split.ts";
+import { writeInstance, writeName } from "../../base/lib/written-names.ts";
+import type { Action, ApiRequest, Input } from "./action.ts";
+import { instanceDrains } from "./drains.ts";
+import { ifGone, nameOf } from "./instance-names.ts";
 
-export interface Input {
-  readonly reason: string;
-  /** Milliseconds; null: until somebody ends it. */
-  readonly forMs: number | null;
-  readonly weight: number;
-  /** The percentage of the calls for each version; null where none is given. */
-  readonly shares: Readonly<Record<string, number | null>>;
-}
-
-export interface ApiRequest {
-  readonly method: "PUT" | "POST" | "PATCH" | "DELETE";
-  readonly path: string;
-  readonly body?: Readonly<Record<string, unknown>>;
-  /** Only for a drain: the service whose consumers it waits for. */
-  readonly drains?: string;
-}
-
-export interface Action {
-  readonly title: string;
-  /** What will happen, in a sentence or two. */
-  readonly meaning: string;
-  readonly fields: readonly (keyof Input)[];
-  readonly right: AccessRight;
-  /** One request for each instance that it changes. */
-  readonly calls: (input: Input) => readonly ApiRequest[];
-  /** The arguments of `rollcall`. */
-  readonly command: (input: Input) => readonly string[];
-  /** Why the input must not be sent; null if it may. */
-  readonly fault?: (input: Input) => string | null;
-  /** Asked when the page has seen the changes. A sentence for each thing that the action has not achieved. */
-  readonly shortfalls?: (responses: readonly ApiResponse[]) => readonly string[];
-}
-
-export type ApiResponse = Partial<Json<"drained"> & Json<"changedInstance"> & Json<"released">>;
-
-/**
- * The actions that make sense for this instance, the most common first. `leftMs`: the time left on its lease; null
- * while unknown.
- */
+/** The most common first. `leftMs`: the time left on its lease; null while unknown. */
 export function actionsFor(instance: InstanceJson, leftMs: number | null): readonly Action[] {
-  const { namespace, service, id, status, statusReason, override } = instance;
-  const first = isReleasable(instance) ? [release({ namespace, name: service }, [id], "named")] : [];
-  // An override decides, so draining would change nothing.
-  if (override?.status !== undefined)
-    return [...first, endOverride(instance), changeWeight(instance), deregister(instance, leftMs)];
+  const { namespace, service, override } = instance;
+  const overrides = [takeOut(instance), changeWeight(instance)];
   return [
-    ...first,
-    status === "draining" || (status === "down" && statusReason === undefined)
-      ? undrain(instance)
-      : drain(instance),
-    takeOut(instance),
-    changeWeight(instance),
-    ...(override === undefined ? [] : [endOverride(instance)]),
+    release({ namespace, name: service }, [instance], "named"),
+    ...instanceDrains(instance),
+    ...(override?.status === undefined
+      ? [...overrides, endOverride(instance)]
+      : [endOverride(instance), ...overrides]),
     deregister(instance, leftMs),
   ];
 }
 
-function drain(instance: InstanceJson): Action {
-  return {
-    title: "Drain",
-    meaning:
-      "Clients send it no new requests, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop the process. It stays drained after a restart, until you undrain it.",
-    fields: ["reason"],
-    right: "write",
-    calls: ({ reason }) => [drainCall(instance, reason)],
-    command: ({ reason }) => ["drain", ...nameOf(instance), ...reasonOf(reason)],
-  };
-}
-
-function undrain(instance: InstanceJson): Action {
-  return {
-    title: "Undrain",
-    meaning: "Clients find it again, unless it is out of use for another reason.",
-    fields: [],
-    right: "write",
-    calls: () => [undrainCall(instance)],
-    command: () => ["undrain", ...nameOf(instance)],
-    shortfalls: (responses) =>
-      responses
-        .flatMap((response) => response.instance ?? [])
-        .filter(
-          (now) => now.status === "draining" || (now.status !== "up" && now.override?.status !== undefined),
-        )
-        .map(stillInWords),
-  };
-}
-
 function takeOut(instance: InstanceJson): Action {
   return {
+    kind: "takeOut",
     title: "Take out of service",
-    meaning:
-      "Clients no longer find it, whatever status it declares, even after its process has restarted and registered again.",
+    isOffered: instance.override?.status === undefined,
     fields: ["reason", "forMs"],
-    right: "operate",
-    calls: (input) => [override(instance, { status: "down" }, input)],
-    command: (input) => ["override", ...nameOf(instance), "--status", "down", ...limitsOf(input)],
+    takesOut: [instance],
+    ...overriding(
+      instance,
+      "status",
+      () => "down",
+      "Clients no longer find it, whatever status it declares, even after its process has restarted and registered again.",
+    ),
   };
 }
 
 function changeWeight(instance: InstanceJson): Action {
   return {
+    kind: "changeWeight",
     title: "Change weight",
-    meaning: `The weight is its share of the calls, compared with the other instances. It is ${instance.weight} now; with 0 it gets none.`,
+    isOffered: true,
     fields: ["weight", "reason", "forMs"],
+    initial: { weight: instance.weight, reason: instance.override?.reason ?? "" },
+    ...overriding(
+      instance,
+      "weight",
+      ({ weight }) => weight,
+      `The weight is its share of the calls, compared with the other instances. It is ${instance.weight} now; with 0 it gets none.`,
+    ),
+  };
+}
+
+/** The part of an action that overrides one field. The other fields of the override stay. */
+function overriding(
+  instance: InstanceJson,
+  field: "status" | "weight",
+  valueIn: (input: Input) => string | number,
+  meaning: string,
+): Omit<Action, "kind" | "title" | "isOffered" | "fields"> {
+  const { override } = instance;
+  const kept = overriddenInWords(instance, field);
+  return {
+    meaning:
+      kept === ""
+        ? meaning
+        : `${meaning} Its override keeps ${kept}. The reason and the time below apply to that too.`,
+    keepsEnd: kept !== "",
     right: "operate",
-    calls: (input) => [override(instance, { weight: input.weight }, input)],
+    replaces: overrideOf(instance),
+    isInEffect: (input) => override?.[field] === valueIn(input) && override.reason === input.reason,
+    calls: (input) => {
+      const { reason, forMs } = input;
+      const body = { [field]: valueIn(input), reason, ...(forMs !== null && { endsInMs: forMs }) };
+      return [{ method: "PATCH", body, ...atOverride(instance) }];
+    },
     command: (input) => [
       "override",
       ...nameOf(instance),
-      "--weight",
-      String(input.weight),
+      `--${field}`,
+      String(valueIn(input)),
       ...limitsOf(input),
     ],
   };
@@ -131,13 +94,43 @@ function changeWeight(instance: InstanceJson): Action {
 function endOverride(instance: InstanceJson): Action {
   const { status } = instance.declared ?? {};
   return {
+    kind: "endOverride",
     title: "End the override",
+    isOffered: instance.override !== undefined,
     meaning: `The instance's own values apply again${status === undefined ? "" : `: it is ${status}`}.`,
     fields: [],
     right: "operate",
-    calls: () => [{ method: "DELETE", path: `${instancePath(instance)}/override` }],
+    replaces: overrideOf(instance),
+    calls: () => [{ method: "DELETE", ...atOverride(instance) }],
     command: () => ["override", ...nameOf(instance), "--clear"],
   };
+}
+
+function atOverride(instance: InstanceJson): Pick<ApiRequest, "path" | "ifGone"> {
+  return {
+    path: `${instancePath(instance)}/override?ifRevision=${instance.revision}`,
+    ifGone: ifGone(instance, "failed"),
+  };
+}
+
+function overrideOf(instance: InstanceJson): ReadonlyMap<string, string> {
+  const { override } = instance;
+  if (override === undefined) return new Map();
+  return new Map([
+    [`The override of ${writeInstance(instance)}`, `${overriddenInWords(instance)} (${override.reason})`],
+  ]);
+}
+
+/** Such as "status down and weight 3". */
+function overriddenInWords({ override }: InstanceJson, except?: string): string {
+  return (["status", "weight", "tags"] as const)
+    .filter((field) => field !== except && override?.[field] !== undefined)
+    .map((field) => `${field} ${String(override?.[field]) || "empty"}`)
+    .join(" and ");
+}
+
+function limitsOf({ reason, forMs }: Input): readonly string[] {
+  return ["--reason", reason, ...(forMs === null ? [] : ["--for", `${forMs / 60_000}m`])];
 }
 
 function deregister(instance: InstanceJson, leftMs: number | null): Action {
@@ -147,12 +140,25 @@ function deregister(instance: InstanceJson, leftMs: number | null): Action {
     again === null
       ? "It has not renewed its lease lately, so it will probably not come back by itself."
       : `${again} To keep it away, take it out of service instead.`;
+  // With an incarnation, the leader of an election would give up its id at once, as if its own process had asked.
+  const ofProcess = isElection(instance) ? "" : `?incarnation=${instance.incarnation}`;
   return {
+    kind: "deregister",
     title: "Deregister",
+    isOffered: true,
     meaning: `It leaves the list at once. ${outlook}`,
     fields: [],
     right: "write",
-    calls: () => [{ method: "DELETE", path: instancePath(instance) }],
+    takesOut: [instance],
+    replaces: new Map([
+      [
+        writeInstance(instance),
+        `the process at ${hostAndPort(instance)} that registered in revision ${instance.incarnation}`,
+      ],
+    ]),
+    calls: () => [
+      { method: "DELETE", path: `${instancePath(instance)}${ofProcess}`, ifGone: ifGone(instance, "done") },
+    ],
     command: () => ["deregister", ...nameOf(instance)],
   };
 }
@@ -164,15 +170,19 @@ export function isReleasable({ held }: InstanceJson): boolean {
 /** `which`: whether the command names the ids, or they are all the held instances of the service. */
 export function release(
   { namespace, name }: { readonly namespace: string; readonly name: string },
-  ids: readonly string[],
+  instances: readonly InstanceJson[],
   which: "named" | "all",
 ): Action {
   const path = `${servicePath(namespace, name)}/release`;
+  const ids = instances.map(({ id }) => id);
   return {
+    kind: "release",
     title: "Release",
+    isOffered: instances.some(isReleasable),
     meaning: `Clients no longer find ${ids.length === 1 ? "this held instance" : `these ${ids.length} held instances`}. Release only instances that you know are dead. An instance that has been heard meanwhile stays.`,
     fields: [],
     right: "write",
+    ...(which === "all" && { instances }),
     calls: () =>
       Array.from({ length: Math.ceil(ids.length / releasedMax) }, (_, i) => ({
         method: "POST",
@@ -196,23 +206,33 @@ export function release(
   };
 }
 
-/** `hasSplit`: whether the service has a traffic split. */
+/** `present`: the traffic split that the service has. `versions`: the same, with every version of its instances. */
 export function splitActions(
   { namespace, name }: { readonly namespace: string; readonly name: string },
-  hasSplit: boolean,
+  present: TrafficSplitJson,
+  versions: Input["shares"],
 ): readonly Action[] {
   const path = `${servicePath(namespace, name)}/settings`;
   const flag = namespace === "default" ? [] : ["-n", namespace];
+  const hasSplit = Object.keys(present).length > 0;
+  const replaces = new Map(hasSplit ? [[`The split of ${name}`, splitInWords(present)]] : []);
   const split: Action = {
+    kind: "split",
     title: "Split the calls",
+    isOffered: true,
     meaning:
       "Each percentage is a target, which a version gets from the consumers that follow the split. The remainder of 100% goes to the versions that you leave empty. While a version has no instance that is up, its share goes to the others.",
     fields: ["shares"],
+    initial: { shares: versions },
     right: "operate",
+    replaces,
+    isInEffect: ({ shares }) => splitInWords(givenShares(shares)) === splitInWords(present),
     // The same request would end the split.
     fault: ({ shares }) =>
       Object.keys(givenShares(shares)).length === 0 ? "Give at least one version a percentage." : null,
-    calls: ({ shares }) => [{ method: "PUT", path, body: { trafficSplit: givenShares(shares) } }],
+    calls: ({ shares }) => [
+      { method: "PUT", path, body: { trafficSplit: givenShares(shares), ifTrafficSplit: present } },
+    ],
     command: ({ shares }) => [
       "split",
       writeName(name),
@@ -221,14 +241,21 @@ export function splitActions(
     ],
   };
   const end: Action = {
+    kind: "endSplit",
     title: "End the split",
+    isOffered: hasSplit,
     meaning: "Every instance gets calls again, whatever its version.",
     fields: [],
     right: "operate",
-    calls: () => [{ method: "PUT", path, body: { trafficSplit: {} } }],
+    replaces,
+    calls: () => [{ method: "PUT", path, body: { trafficSplit: {}, ifTrafficSplit: present } }],
     command: () => ["split", writeName(name), "--clear", ...flag],
   };
-  return hasSplit ? [split, end] : [split];
+  return [split, end];
+}
+
+function splitInWords(split: TrafficSplitJson): string {
+  return writeSplit(Object.entries(split).toSorted(([left], [right]) => (left < right ? -1 : 1)));
 }
 
 function givenShares(shares: Input["shares"]): Readonly<Record<string, number>> {
@@ -236,65 +263,10 @@ function givenShares(shares: Input["shares"]): Readonly<Record<string, number>> 
   return Object.fromEntries(given);
 }
 
-/** As `drain --host` and `undrain --host`. `present` gives the instances that are on the machine at that moment. */
-export function machineActions(
-  { namespace, host }: { readonly namespace: string; readonly host: string },
-  present: () => readonly InstanceJson[],
-): readonly Action[] {
-  return drainActions(namespace, ["--host", host], present);
-}
-
-/** As `drain --version` and `undrain --version`. `present` gives the instances of the version at that moment. */
-export function versionActions(
-  { namespace, name }: { readonly namespace: string; readonly name: string },
-  version: string,
-  present: () => readonly InstanceJson[],
-): readonly Action[] {
-  return drainActions(namespace, [writeName(name), "--version", version], present);
-}
-
-/** `selection`: the arguments with which the commands select the instances. */
-function drainActions(
-  namespace: string,
-  selection: readonly string[],
-  present: () => readonly InstanceJson[],
-): readonly Action[] {
-  // Without a service, the command would ask which namespaces are meant.
-  const isImplied = namespace === "default" && selection[0] !== "--host";
-  const flags = [...selection, ...(isImplied ? [] : ["-n", namespace])];
-  const isDraining = ({ status }: InstanceJson): boolean => status === "draining";
-  const shown = present();
-  const toUndrain = shown.filter(isDraining);
-  const isOpen = (one: InstanceJson): boolean => !isDraining(one) && one.override?.status !== "down";
-  const drainAll: Action = {
-    title: "Drain",
-    meaning: `Clients send no new requests to ${counted(shown.length, "instance")}, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop these instances. They stay drained after a restart, until you undrain them.`,
-    fields: ["reason"],
-    right: "write",
-    calls: ({ reason }) =>
-      shown.filter(({ override }) => override?.status !== "up").map((one) => drainCall(one, reason)),
-    command: ({ reason }) => ["drain", ...flags, ...reasonOf(reason)],
-    shortfalls: () => present().filter(isOpen).map(stillInWords),
-  };
-  const undrainAll: Action = {
-    title: "Undrain",
-    meaning: `The drain ends for ${counted(toUndrain.length, "instance")}. Clients find those whose checks pass.`,
-    fields: [],
-    right: "write",
-    calls: () => toUndrain.map(undrainCall),
-    command: () => ["undrain", ...flags],
-    shortfalls: () => present().filter(isDraining).map(stillInWords),
-  };
-  return [...(shown.some(isOpen) ? [drainAll] : []), ...(toUndrain.length > 0 ? [undrainAll] : [])];
-}
-
-function stillInWords(instance: InstanceJson): string {
-  const remark = remarkOn(instance);
-  return `${writeInstance(instance)} is still ${instance.status}${remark === "" ? "" : `: ${remark}`}.`;
-}
-
 export function transferTo(member: string): Action {
   return {
+    kind: "transfer",
+    isOffered: true,
     title: `Make ${member} leader`,
     meaning: "The leader hands over when that member has the whole log. Writes wait for a few milliseconds.",
     fields: [],
@@ -302,45 +274,4 @@ export function transferTo(member: string): Action {
     calls: () => [{ method: "POST", path: "/v1/cluster/leader", body: { to: member } }],
     command: () => ["transfer", member],
   };
-}
-
-function drainCall(instance: InstanceJson, reason: string): ApiRequest {
-  const body = { ...(reason !== "" && { reason }), waitMs: 5_000 };
-  return { method: "POST", path: `${instancePath(instance)}/drain`, body, drains: instance.service };
-}
-
-function undrainCall(instance: InstanceJson): ApiRequest {
-  return instance.status === "draining"
-    ? { method: "DELETE", path: `${instancePath(instance)}/drain` }
-    : { method: "PATCH", path: instancePath(instance), body: { status: "up" } };
-}
-
-function reasonOf(reason: string): readonly string[] {
-  return reason === "" ? [] : ["--reason", reason];
-}
-
-function override(instance: InstanceJson, change: object, { reason, forMs }: Input): ApiRequest {
-  const body = { ...change, reason, ...(forMs !== null && { endsInMs: forMs }) };
-  return { method: "PUT", path: `${instancePath(instance)}/override`, body };
-}
-
-function nameOf({ namespace, service, id }: InstanceJson): readonly string[] {
-  return [service, id, ...(namespace === "default" ? [] : ["-n", namespace])];
-}
-
-function limitsOf({ reason, forMs }: Input): readonly string[] {
-  return ["--reason", reason, ...(forMs === null ? [] : ["--for", `${forMs / 60_000}m`])];
-}
-
-export function asCurl({ method, path, body }: ApiRequest, origin: string, hasToken: boolean): string {
-  const parts = [
-    `curl -X ${method} ${shellWord(origin + path)}`,
-    ...(hasToken ? [`-H "Authorization: Bearer $ROLLCALL_TOKEN"`] : []),
-    ...(body === undefined ? [] : [`-d ${shellWord(JSON.stringify(body))}`]),
-  ];
-  return parts.join(" \\\n  ");
-}
-
-export function asCommand(words: readonly string[], origin: string): string {
-  return [rollcall, ...words, "--server", origin].map(shellWord).join(" ");
 }

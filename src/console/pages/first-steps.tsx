@@ -26,6 +26,15 @@ export function FirstSteps({ namespace }: { readonly namespace: string }) {
       </div>
       <div role="tabpanel" aria-label={way}>
         <Code text={ways[way](memberUrl, namespace)} />
+        {way === "Node" && (
+          <>
+            <p>
+              Save it as <code>web.mjs</code>. Then install the client from a checkout of Rollcall, and run
+              it:
+            </p>
+            <Code text={install} />
+          </>
+        )}
       </div>
       {token.get() !== null && (
         <p class="quiet">
@@ -38,6 +47,10 @@ export function FirstSteps({ namespace }: { readonly namespace: string }) {
     </div>
   );
 }
+
+const install = `(cd CHECKOUT/src/client && npm pack)
+npm install CHECKOUT/src/client/rollcall-client-*.tgz
+node web.mjs`;
 
 const ways = {
   curl: (origin: string, namespace: string) =>

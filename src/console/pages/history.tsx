@@ -2,7 +2,7 @@
 
 import { useRef, useState } from "preact/hooks";
 import type { Json, RecentEvent } from "../../api/types.ts";
-import { ask } from "../api.ts";
+import { ask, type ApiError } from "../api.ts";
 import type { App } from "../app.ts";
 import { EventRow } from "../services/events.tsx";
 import { joined, keyOf } from "../services/history-parts.ts";
@@ -17,17 +17,22 @@ const choices = {
   removals: { title: "Removals", filter: "&type=expired&type=deregistered" },
 } as const;
 
+/** The API takes no longer search. */
+const searchChars = 256;
+const searchEveryMs = 10_000;
+
 export function HistoryPage({ app }: { readonly app: App }) {
   const { live, route } = app;
   const choice = route.item[0] === "removals" ? "removals" : "";
   const choose = (part: string): void => app.replaceRoute({ item: part === "" ? [] : [part] });
-  const path = `/v1/history?${live.place}${choices[choice].filter}&limit=200`;
-  const { known, showOlder } = useHistory(path, live.registry.revision);
-  const words = route.search.toLowerCase().split(/\s+/);
-  const found = (known?.events ?? []).filter(({ service, id = "", reason = "", by = "" }) => {
-    const text = `${service}/${id} ${reason} ${by}`.toLowerCase();
-    return words.every((word) => text.includes(word));
-  });
+  const search = route.search.trim().slice(0, searchChars);
+  const path = `/v1/history?${live.place}${choices[choice].filter}&limit=200${search && `&search=${encodeURIComponent(search)}`}`;
+  // A search reads the whole history, so it is not repeated with every change.
+  const { known, error, showOlder } = useHistory(
+    path,
+    search === "" ? { version: live.registry.revision } : { everyMs: searchEveryMs },
+  );
+  const found = known?.events ?? [];
   return (
     <>
       <NamespaceChoice app={app} />
@@ -42,6 +47,11 @@ export function HistoryPage({ app }: { readonly app: App }) {
           ))}
         </select>
       </div>
+      {known === null && (
+        <p class="more quiet">
+          {error === null ? "Loading the history …" : `The history cannot be read. ${error.message}`}
+        </p>
+      )}
       {known !== null && found.length === 0 && (
         <p class="more quiet">
           {choice === "removals" && route.search === "" ? "No instance was removed." : "No events match."}{" "}
@@ -87,9 +97,13 @@ export function HistoryPage({ app }: { readonly app: App }) {
 /** Follows the newest events, and adds older ones when they are asked for. */
 function useHistory(
   path: string,
-  version: number,
-): { readonly known: Json<"recentEvents"> | null; readonly showOlder: () => void } {
-  const newest = useAsked<Json<"recentEvents">>(path, { version }).response;
+  renewal: { readonly version: number } | { readonly everyMs: number },
+): {
+  readonly known: Json<"recentEvents"> | null;
+  readonly error: ApiError | null;
+  readonly showOlder: () => void;
+} {
+  const { response: newest, error } = useAsked<Json<"recentEvents">>(path, renewal);
   const [older, setOlder] = useState<Json<"recentEvents"> & { readonly path: string }>({
     path: "",
     events: [],
@@ -106,7 +120,7 @@ function useHistory(
       () => {},
     );
   };
-  return { known, showOlder };
+  return { known, error, showOlder };
 }
 
 function dayOf({ at }: RecentEvent): string {

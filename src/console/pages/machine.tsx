@@ -1,22 +1,22 @@
-/** One machine: its instances of all services in the namespace, and their drain. */
+/** One machine: its instances of all services in the namespace, their drain, and its use by other namespaces. */
 
 import { useState } from "preact/hooks";
 import { agentInWords } from "../../api/diagnosis/agents.ts";
 import type { InstanceJson } from "../../api/types.ts";
-import { counted } from "../../base/lib/in-words.ts";
 import { ActionDialog } from "../actions/action-dialog.tsx";
-import { machineActions, type Action } from "../actions/actions.ts";
+import type { Action } from "../actions/action.ts";
+import { Warning } from "../actions/consequences.tsx";
+import { machineActions } from "../actions/drains.ts";
+import { inUseElsewhere, OtherNamespaces, useElsewhere } from "../machines/elsewhere.tsx";
 import { signOfAgent, useAgents } from "../machines/agents.ts";
 import type { App } from "../app.ts";
 import { InstanceList } from "../services/instance-list.tsx";
-import { machineOf, machinesIn, servicesOnlyOn } from "../machines/machines.ts";
+import { machineOf, machinesIn } from "../machines/machines.ts";
 import { Mark, stateOfGroup } from "../components/marks.tsx";
 import { count } from "../registry.ts";
 import { writeRoute } from "../route.ts";
 import { remarksOn } from "../components/summary-row.tsx";
 import { NamespaceChoice } from "./namespace-choice.tsx";
-
-const namedMax = 10;
 
 export function MachinePage({ app }: { readonly app: App }) {
   const { namespace, item } = app.route;
@@ -24,12 +24,14 @@ export function MachinePage({ app }: { readonly app: App }) {
   const host = machineOf(item[0] ?? "");
   const [opened, open] = useState<Action | null>(null);
   const agent = useAgents().get(host);
+  const elsewhere = useElsewhere(app.live, (part) => part.host === host);
   if (!registry.isLoaded) return <p class="quiet">Loading the machine …</p>;
-  const present = (): readonly InstanceJson[] => machinesIn(registry).get(host) ?? [];
+  const present = (): readonly InstanceJson[] => machinesIn(registry.services.values()).get(host) ?? [];
   const instances = present();
   const counts = count(instances);
   const { sign, word } = stateOfGroup(counts);
-  const alone = servicesOnlyOn(registry, instances);
+  const actions = machineActions({ namespace, host }, present);
+  const inUse = opened?.kind === "undrain" ? "" : inUseElsewhere(elsewhere);
   return (
     <>
       <NamespaceChoice app={app} />
@@ -55,34 +57,35 @@ export function MachinePage({ app }: { readonly app: App }) {
         </p>
       )}
       <div class="tools">
-        {machineActions({ namespace, host }, present)
-          .filter(({ right }) => app.may(right))
+        {actions
+          .filter(({ isOffered, right }) => isOffered && app.may(right))
           .map((action) => (
             <button key={action.title} onClick={() => open(action)}>
-              {action.title} the machine
+              {action.kind === "wait" ? action.title : `${action.title} the machine`}
             </button>
           ))}
       </div>
       <InstanceList app={app} instances={instances} of="machine" name={host} />
+      <OtherNamespaces {...elsewhere} />
       {opened !== null && (
         <ActionDialog
           app={app}
-          title={`${opened.title} ${host}`}
-          actions={[opened]}
+          title={`${opened.title} ${opened.kind === "wait" ? "of " : ""}${host}`}
+          actions={actions}
+          only={opened.kind}
+          caveat={inUse}
+          gone={
+            instances.length === 0 ? "The instances of this machine are no longer registered." : undefined
+          }
           onClose={() => open(null)}
         >
           <p class="state quiet">
             Instances of other namespaces, and of services that you may not read, stay as they are.
           </p>
-          {opened.title === "Drain" && alone.length > 0 && (
-            <div class="problem">
-              <Mark sign="suspect" />
-              <p>
-                {counted(alone.length, "service")} will have no instance that is up:{" "}
-                {alone.slice(0, namedMax).join(", ")}
-                {alone.length > namedMax && `, and ${alone.length - namedMax} more`}.
-              </p>
-            </div>
+          {inUse !== "" && (
+            <Warning>
+              <p>{inUse}</p>
+            </Warning>
           )}
         </ActionDialog>
       )}

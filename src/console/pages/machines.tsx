@@ -1,15 +1,17 @@
 /** The machines on which the instances of a namespace run, the worst first. */
 
 import { agentInWords } from "../../api/diagnosis/agents.ts";
+import type { InstanceJson } from "../../api/types.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { signOfAgent, useAgents } from "../machines/agents.ts";
 import type { App } from "../app.ts";
 import { machinesIn } from "../machines/machines.ts";
+import { OtherNamespaces, useElsewhere } from "../machines/elsewhere.tsx";
 import { stateOfGroup, type Sign } from "../components/marks.tsx";
 import { compareNames } from "../order.ts";
 import { count } from "../registry.ts";
 import { writeRoute } from "../route.ts";
-import { findsInstance, findsName, parseQuery } from "../services/search.ts";
+import { findsInstance, findsName, parseQuery, type Query } from "../services/search.ts";
 import { SummaryRow } from "../components/summary-row.tsx";
 import { VirtualList } from "../components/virtual-list.tsx";
 import { NamespaceChoice } from "./namespace-choice.tsx";
@@ -24,13 +26,13 @@ export function MachinesPage({ app }: { readonly app: App }) {
   if (!registry.isLoaded) return <p class="quiet">Loading the machines …</p>;
   // Agents have no namespace. One without instances is listed in the default namespace.
   const idle = namespace === "default" ? [...agents.keys()].map((host) => [host, []] as const) : [];
-  const machines = new Map([...idle, ...machinesIn(registry)]);
+  const machines = new Map([...idle, ...machinesIn(registry.services.values())]);
   const query = parseQuery(search);
   const found = [...machines]
     .flatMap(([host, instances]) => {
       const agent = agents.get(host);
       const name = agent === undefined ? host : `${agent.node} (${host})`;
-      if (!findsName(query, name) && !instances.some((one) => findsInstance(query, one))) return [];
+      if (!findsMachine(query, name, instances)) return [];
       const counts = count(instances);
       const { sign, word } = stateOfGroup(counts);
       const worst = worstFirst.find((one) => one === sign || one === (agent && signOfAgent(agent))) ?? sign;
@@ -55,7 +57,7 @@ export function MachinesPage({ app }: { readonly app: App }) {
         <p class="more quiet">
           {search === ""
             ? "A machine appears here when an instance registers with its address."
-            : "No machine matches."}
+            : `No machine matches in namespace ${namespace}.`}
         </p>
       )}
       <VirtualList
@@ -70,6 +72,19 @@ export function MachinesPage({ app }: { readonly app: App }) {
           />
         )}
       />
+      {search.trim() !== "" && <FoundElsewhere app={app} query={query} />}
     </>
   );
+}
+
+function FoundElsewhere({ app, query }: { readonly app: App; readonly query: Query }) {
+  return (
+    <OtherNamespaces
+      {...useElsewhere(app.live, ({ host, instances }) => findsMachine(query, host, instances))}
+    />
+  );
+}
+
+function findsMachine(query: Query, name: string, instances: readonly InstanceJson[]): boolean {
+  return findsName(query, name) || instances.some((one) => findsInstance(query, one));
 }

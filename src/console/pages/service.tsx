@@ -1,6 +1,7 @@
 /** One service: its versions, and below them its instances, its consumers or its history. */
 
 import { holdBehind } from "../../api/diagnosis/holds.ts";
+import { findsEvent, wordOf } from "../../api/diagnosis/events.ts";
 import { isCalled } from "../../api/diagnosis/service.ts";
 import type { Code } from "../../api/diagnosis/verdict.ts";
 import { useState } from "preact/hooks";
@@ -11,7 +12,7 @@ import { ActionDialog } from "../actions/action-dialog.tsx";
 import { isReleasable, release } from "../actions/actions.ts";
 import type { App } from "../app.ts";
 import { Consumers } from "../services/consumers.tsx";
-import { ageOf, EventRow, wordOf } from "../services/events.tsx";
+import { ageOf, EventRow } from "../services/events.tsx";
 import { InstanceList } from "../services/instance-list.tsx";
 import { Mark, stateOfService } from "../components/marks.tsx";
 import { Problems } from "../cluster/problems.tsx";
@@ -48,8 +49,8 @@ export function ServicePage({ app }: { readonly app: App }) {
   const found = instances.filter((one) => findsInstance(query, one));
   // An event has only an id. The instances that are still registered connect it with an address or a version.
   const foundIds = new Set(found.map(({ id }) => id));
-  const events = (history?.events ?? []).filter(
-    (event) => search.trim() === "" || foundIds.has(event.id ?? "") || findsId(query, event.id ?? ""),
+  const events = history?.events.filter(
+    (event) => foundIds.has(event.id ?? "") || findsEvent(search, event.id ?? "The service", event),
   );
   const state = service === undefined ? null : stateOfService(service);
   return (
@@ -90,18 +91,26 @@ export function ServicePage({ app }: { readonly app: App }) {
       {tab === "" && (
         <section aria-label="Instances">
           <Search app={app} label="Search instances" />
-          {search !== "" && found.length === 0 && <WhereIsIt search={search} events={events} />}
+          {search !== "" && found.length === 0 && (
+            <WhereIsIt search={search} events={history?.events.filter(({ id = "" }) => findsId(query, id))} />
+          )}
           <InstanceList app={app} instances={found} of="service" name={name} />
         </section>
       )}
       {tab === "consumers" && <Consumers path={path} />}
       {tab === "history" && (
         <section class="history" aria-label="History">
-          <Search app={app} label="Search the history" placeholder="Search for an id or an address" />
+          <Search app={app} label="Search the history" placeholder="Search" />
           {query.conditions.length > 0 && (
             <p class="more quiet">This search leaves out the instances that are no longer registered.</p>
           )}
-          {history !== null && <History events={events} />}
+          {events === undefined ? (
+            <p class="more quiet">
+              {error === null ? "Loading the history …" : `The history cannot be read. ${error.message}`}
+            </p>
+          ) : (
+            <History events={events} isSearch={search !== ""} />
+          )}
         </section>
       )}
     </>
@@ -110,21 +119,30 @@ export function ServicePage({ app }: { readonly app: App }) {
 
 function Release({ app, instances }: { readonly app: App; readonly instances: readonly InstanceJson[] }) {
   const { namespace, service: name } = app.route;
-  // The dialog keeps its instances, so that it can report the result after they have left.
-  const [chosen, setChosen] = useState<readonly string[] | null>(null);
-  const ids = instances.filter(isReleasable).map(({ id }) => id);
+  // An instance that is held after the dialog has opened is not released unseen.
+  const [chosen, setChosen] = useState<ReadonlySet<string> | null>(null);
+  const held = instances.filter(isReleasable);
+  const ids = held.map(({ id }) => id);
+  const stillHeld = held.filter(({ id }) => chosen?.has(id));
   return (
     <>
       {ids.length > 0 && app.may("write") && (
         <p class="state">
-          <button onClick={() => setChosen(ids)}>Release {counted(ids.length, "held instance")}</button>
+          <button onClick={() => setChosen(new Set(ids))}>
+            Release {counted(ids.length, "held instance")}
+          </button>
         </p>
       )}
       {chosen !== null && (
         <ActionDialog
           app={app}
           title={`Held instances of ${name}`}
-          actions={[release({ namespace, name }, chosen, "all")]}
+          actions={[release({ namespace, name }, stillHeld, "all")]}
+          gone={
+            stillHeld.length === 0
+              ? "These instances are no longer held: they have been heard, or are no longer registered."
+              : undefined
+          }
           onClose={() => setChosen(null)}
         >
           <p class="state quiet">They are overdue, and stay listed because they may still be alive.</p>
@@ -134,20 +152,24 @@ function Release({ app, instances }: { readonly app: App; readonly instances: re
   );
 }
 
-/** Shown when the search finds no registered instance. */
+/** Shown when the search finds no registered instance. `events`: undefined while the history is not known. */
 function WhereIsIt({
   search,
   events,
 }: {
   readonly search: string;
-  readonly events: readonly HistoryEventJson[];
+  readonly events: readonly HistoryEventJson[] | undefined;
 }) {
-  const [last] = events;
+  const last = events?.[0];
   return (
     <div class="problem" role="status">
       <Mark sign="gone" />
       {last?.id === undefined ? (
-        <p>No instance matches “{search}”, now or in the history.</p>
+        <p>
+          {events === undefined
+            ? `No registered instance matches “${search}”. The history has not been read.`
+            : `No instance matches “${search}”, now or in the history.`}
+        </p>
       ) : (
         <p>
           <strong>{last.id} is not registered, so nobody calls it.</strong> {wordOf(last)} {ageOf(last)} ago
@@ -160,9 +182,16 @@ function WhereIsIt({
 
 const eventsShown = 30;
 
-function History({ events }: { readonly events: readonly HistoryEventJson[] }) {
+function History({
+  events,
+  isSearch,
+}: {
+  readonly events: readonly HistoryEventJson[];
+  readonly isSearch: boolean;
+}) {
   const [isWhole, setWhole] = useState(false);
-  if (events.length === 0) return <p class="more quiet">No events are recorded.</p>;
+  if (events.length === 0)
+    return <p class="more quiet">{isSearch ? "No events match." : "No events are recorded."}</p>;
   return (
     <>
       <ol class="plain">

@@ -3,17 +3,18 @@
 import { useState } from "preact/hooks";
 import { holdsIn } from "../../api/diagnosis/holds.ts";
 import { failingOf, healths, titleOf } from "../../api/diagnosis/service.ts";
-import { counted, timeInWords } from "../../base/lib/in-words.ts";
+import { counted } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
-import { Mark, stateOfService } from "../components/marks.tsx";
+import { stateOfService } from "../components/marks.tsx";
 import {
   NamespacesWithProblems,
   useOtherNamespaces,
   useServicesIn,
   type OtherNamespaces,
 } from "../services/namespaces.tsx";
+import { Departures, eventsOf, useDeparted } from "../services/departures.tsx";
 import { compareNames } from "../order.ts";
-import type { Departure, WatchedRegistry, Service } from "../registry.ts";
+import type { Service } from "../registry.ts";
 import { writeRoute } from "../route.ts";
 import { findsId, findsService, parseQuery, withoutName, type Query } from "../services/search.ts";
 import { SummaryRow } from "../components/summary-row.tsx";
@@ -27,6 +28,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
   const { registry } = app.live;
   const { search, namespace } = app.route;
   const others = useOtherNamespaces(namespace);
+  const departed = useDeparted(app.live);
   if (!registry.isLoaded) return <p class="quiet">Loading the services …</p>;
   const services = [...registry.services.values()];
   const query = parseQuery(search);
@@ -45,7 +47,11 @@ export function ServicesPage({ app }: { readonly app: App }) {
         {(elsewhere === false || others.names.length === 0) && <FirstSteps namespace={namespace} />}
       </>
     );
-  const left = new Set(registry.departures.filter((one) => findsId(query, one.id)).map((one) => one.service));
+  const left = new Set(
+    eventsOf(departed)
+      .filter(({ id = "" }) => findsId(query, id))
+      .map((one) => one.service),
+  );
   const matching = services.filter((service) => findsService(query, service) || left.has(service.name));
   const isHidden = (service: Service): boolean => search === "" && !showsStopped && service.isStopped;
   const found = matching.filter((service) => !isHidden(service)).toSorted(worstFirst);
@@ -83,7 +89,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
           )}
           {elsewhere}
         </section>
-        <Departures registry={registry} namespace={namespace} />
+        <Departures departed={departed} namespace={namespace} />
       </div>
     </>
   );
@@ -159,56 +165,5 @@ function Row(props: { readonly service: Service; readonly title: string; readonl
           : `split ${split.map(([version, percent]) => `${version}: ${percent}%`).join(", ")}`
       }
     />
-  );
-}
-
-const recentMs = 10 * 60_000;
-const departuresShown = 12;
-
-function Departures({
-  registry,
-  namespace,
-}: {
-  readonly registry: WatchedRegistry;
-  readonly namespace: string;
-}) {
-  const recent = registry.departures.filter(({ atMs }) => Date.now() - atMs < recentMs);
-  const expired = recent.filter(({ isExpired }) => isExpired).length;
-  // Expired instances come first, because people look for them.
-  const shown = recent.toSorted((left, right) => Number(right.isExpired) - Number(left.isExpired));
-  return (
-    <aside aria-labelledby="left">
-      <h2 id="left">Removed in the last 10 minutes</h2>
-      {recent.length === 0 ? (
-        <p class="quiet">No instance.</p>
-      ) : (
-        <>
-          <p class="quiet">
-            {expired} expired, {recent.length - expired} deregistered
-          </p>
-          <ul class="plain">
-            {shown.slice(0, departuresShown).map((one) => (
-              <Left key={one.revision} departure={one} namespace={namespace} />
-            ))}
-          </ul>
-        </>
-      )}
-      <p>
-        <a href={writeRoute({ page: "history", namespace, item: ["removals"] })}>Earlier removals</a>
-      </p>
-    </aside>
-  );
-}
-
-function Left({ departure, namespace }: { readonly departure: Departure; readonly namespace: string }) {
-  const { service, id, atMs, isExpired } = departure;
-  return (
-    <li>
-      <Mark sign={isExpired ? "gone" : "empty"} />
-      <a href={writeRoute({ page: "service", namespace, service, search: id })}>{id}</a>
-      <span class="quiet">
-        {service}, {isExpired ? "expired" : "deregistered"} {timeInWords(Math.max(0, Date.now() - atMs))} ago
-      </span>
-    </li>
   );
 }

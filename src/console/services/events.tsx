@@ -1,7 +1,7 @@
 /** One event of a service or an instance, in a line. */
 
 import type { ComponentChildren } from "preact";
-import { placeInWords, reasonInWords } from "../../api/diagnosis/held.ts";
+import { detailsOf, statusAfterCheck, verbOf } from "../../api/diagnosis/events.ts";
 import type { HistoryEventJson } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { Mark, type Sign } from "../components/marks.tsx";
@@ -13,14 +13,7 @@ export function EventRow(props: {
   readonly children: ComponentChildren;
 }) {
   const { event, time, children } = props;
-  const { at, id, by } = event;
-  // The word before it names the change of status.
-  const reason =
-    event.type === "check"
-      ? reasonInWords(event)?.replace(/^\w+ -> (?:up|down): /, "")
-      : reasonInWords(event);
-  const hasLeft = event.type === "expired" || event.type === "deregistered";
-  const place = hasLeft ? placeInWords(event) : undefined;
+  const { at } = event;
   return (
     <li>
       <time dateTime={at} title={new Date(at).toLocaleString()}>
@@ -28,18 +21,11 @@ export function EventRow(props: {
       </time>
       <Mark sign={signOf(event)} />
       <span>
-        <strong>{children}</strong> {id === undefined ? "changed" : wordOf(event).toLowerCase()}
-        <span class="quiet">
-          {[reason, by && `by ${by}`, place && `it ran ${place}`].filter(Boolean).map((why) => `, ${why}`)}
-        </span>
+        <strong>{children}</strong> {verbOf(event)}
+        <span class="quiet">{detailsOf(event)}</span>
       </span>
     </li>
   );
-}
-
-/** The reason of a check's event begins with the change of status, if there is one. */
-function statusAfterCheck({ type, reason = "" }: HistoryEventJson): string | undefined {
-  return type === "check" ? /^\w+ -> (\w+):/.exec(reason)?.[1] : undefined;
 }
 
 function signOf(event: HistoryEventJson): Sign {
@@ -57,25 +43,6 @@ const signs: Readonly<Record<string, "up" | "gone" | "suspect" | "paused" | "emp
   suspect: "suspect",
   override: "paused",
 };
-
-const words: Readonly<Record<string, string>> = {
-  registered: "Registered",
-  replaced: "Registered again",
-  patched: "Changed its declaration",
-  status: "Changed its status",
-  deregistered: "Deregistered",
-  expired: "Expired",
-  suspect: "Fell silent, and stays listed",
-  recovered: "Renews again",
-  override: "Was overridden by an operator",
-  settings: "Had its settings changed",
-  check: "Was checked",
-};
-
-export function wordOf(event: HistoryEventJson): string {
-  const status = statusAfterCheck(event);
-  return status === "down" || status === "up" ? `Went ${status}` : (words[event.type] ?? event.type);
-}
 
 export function ageOf({ at }: HistoryEventJson): string {
   return timeInWords(Math.max(0, Date.now() - Date.parse(at)));

@@ -1,6 +1,6 @@
 /** The instances of a service or of a machine, the worst first. A row opens the instance's dialog. */
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
 import { leavesInWords } from "../../api/diagnosis/held.ts";
 import { remarkOn } from "../../api/diagnosis/service.ts";
 import type { InstanceJson, Json } from "../../api/types.ts";
@@ -32,9 +32,6 @@ export function InstanceList(props: {
   // Leases are asked for by service. On a machine that would be a request for each row, so only the dialog asks.
   const service = of === "service" ? name : (opened?.service ?? "");
   const leases = useMemo(() => new Leases(namespace, service, () => app.draw()), [namespace, service]);
-  // After it has left, the dialog still says that this worked.
-  const chosen =
-    opened && (app.live.registry.services.get(opened.service)?.instances.get(opened.id) ?? opened);
   return (
     <div class={`of-${of}`}>
       {instances.length > 0 && (
@@ -60,18 +57,48 @@ export function InstanceList(props: {
           />
         )}
       />
-      {chosen !== null && (
-        <ActionDialog
+      {opened !== null && (
+        <InstanceDialog
           app={app}
-          title={chosen.id}
-          actions={actionsFor(chosen, leases.leftMs(chosen.id))}
-          weight={chosen.weight}
+          opened={opened}
+          leases={leases}
+          isOnMachine={of === "machine"}
           onClose={() => setOpened(null)}
-        >
-          <Facts instance={chosen} isOnMachine={of === "machine"} />
-        </ActionDialog>
+        />
       )}
     </div>
+  );
+}
+
+/** It stays open when the instance leaves, and then says so. */
+function InstanceDialog(props: {
+  readonly app: App;
+  readonly opened: InstanceJson;
+  readonly leases: Leases;
+  readonly isOnMachine: boolean;
+  readonly onClose: () => void;
+}) {
+  const { app, opened, leases, isOnMachine, onClose } = props;
+  const { id, service } = opened;
+  const present = app.live.registry.services.get(service)?.instances.get(id);
+  const last = useRef(opened);
+  last.current = present ?? last.current;
+  return (
+    <ActionDialog
+      app={app}
+      title={id}
+      actions={actionsFor(last.current, present === undefined ? null : leases.leftMs(id))}
+      gone={present === undefined ? `${id} is no longer registered.` : undefined}
+      onClose={onClose}
+    >
+      {present === undefined ? (
+        <p class="state">
+          <Mark sign="empty" /> not registered
+        </p>
+      ) : (
+        <Facts instance={present} isOnMachine={isOnMachine} />
+      )}
+    </ActionDialog>
   );
 }
 

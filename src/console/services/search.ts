@@ -50,15 +50,30 @@ function conditionIn(part: string): Query["conditions"][number] | null {
     case "zone":
       return ({ zone }) => zone?.toLowerCase().startsWith(value) === true;
     case "status":
-      return ({ status, suspect }) => (suspect === true ? "suspect" : status).startsWith(value);
+      return (instance) => statesOf(instance).some((state) => state.startsWith(value));
     default:
       return null;
   }
 }
 
-export function findsService({ words, conditions }: Query, { name, instances }: Service): boolean {
-  const lowerName = name.toLowerCase();
-  const left = words.filter((word) => !lowerName.includes(word));
+/** The words with which rows name its state. */
+function statesOf({ status, suspect, held, override }: InstanceJson): readonly string[] {
+  if (suspect === true) return held === undefined ? ["suspect"] : ["suspect", "held"];
+  if (status !== "down") return [status];
+  return [status, override?.status === "down" ? "out of service" : "failing"];
+}
+
+/** The word of its row, if no instance has that word. */
+function ownStateOf({ isProtected, instances, health, lastInstance }: Service): string {
+  if (instances.size > 0) return isProtected ? "protected" : "";
+  if (health !== "none") return "no instances";
+  return lastInstance?.disconnected === true ? "disconnected" : "all expired";
+}
+
+export function findsService({ words, conditions }: Query, service: Service): boolean {
+  const { name, instances } = service;
+  const own = words.length === 0 ? "" : `${name.toLowerCase()}\n${ownStateOf(service)}`;
+  const left = words.filter((word) => !own.includes(word));
   if (left.length === 0 && conditions.length === 0) return true;
   const query = { words: left, conditions };
   for (const instance of instances.values()) if (findsInstance(query, instance)) return true;
@@ -99,9 +114,13 @@ const texts = new WeakMap<InstanceJson, string>();
 function textOf(instance: InstanceJson): string {
   const known = texts.get(instance);
   if (known !== undefined) return known;
-  const { id, version, zone, tags, metadata } = instance;
+  const { id, version, zone, protocol, tags, metadata, statusReason, override } = instance;
+  // A row does not say that its instance is up.
+  const state = [...statesOf(instance).filter((one) => one !== "up"), statusReason, override?.reason];
   const pairs = shownMetadata(metadata).map(([key, value]) => `${key}=${value}`);
-  const text = [id, hostAndPort(instance), version, zone, ...tags, ...pairs].join("\n").toLowerCase();
+  const text = [id, hostAndPort(instance), version, zone, protocol, ...tags, ...pairs, ...state]
+    .join("\n")
+    .toLowerCase();
   texts.set(instance, text);
   return text;
 }

@@ -8,10 +8,13 @@ import {
   sharesOf,
   type VersionShare,
 } from "../../api/diagnosis/split.ts";
-import type { InstanceJson } from "../../api/types.ts";
+import type { InstanceJson, ServiceSettings } from "../../api/types.ts";
 import { servicePath } from "../../client/cluster/paths.ts";
 import { ActionDialog } from "../actions/action-dialog.tsx";
-import { splitActions, versionActions, type Action } from "../actions/actions.ts";
+import type { Action, Input } from "../actions/action.ts";
+import { splitActions } from "../actions/actions.ts";
+import { versionActions } from "../actions/drains.ts";
+import { useAsked } from "../use-response.ts";
 import type { App } from "../app.ts";
 import { useDoubts } from "./consumers.tsx";
 import { Mark, stateOfGroup } from "../components/marks.tsx";
@@ -31,11 +34,15 @@ interface Drain {
   readonly action: Action;
 }
 
-/** Shows nothing while no instance has a version. */
+/** Shows nothing while no instance has a version, and the service has no split. */
 export function Versions({ app, service }: Props) {
   const [isSplitting, setSplitting] = useState(false);
   const [drain, setDrain] = useState<Drain | null>(null);
-  const { namespace, name, trafficSplit: split } = service;
+  const { namespace, name, trafficSplit } = service;
+  // The watch does not report the split of a service that has no instances.
+  const settingsPath = trafficSplit === null ? `${servicePath(namespace, name)}/settings` : null;
+  const asked = useAsked<ServiceSettings>(settingsPath).response;
+  const split = trafficSplit ?? asked?.settings.trafficSplit ?? null;
   const instances = [...service.instances.values()];
   const versions = sharesOf(split ?? {}, instances).toSorted((left, right) =>
     compareNames(left.version ?? "", right.version ?? ""),
@@ -43,7 +50,7 @@ export function Versions({ app, service }: Props) {
   const hasVersions = versions.some(({ version }) => version !== null);
   // Asked before the dialog opens, so that a late response does not move its fields.
   const doubts = useDoubts(hasVersions ? servicePath(namespace, name) : null, versions);
-  if (split === null || (drain === null && !hasVersions)) return null;
+  if (split === null || (drain === null && !isSplitting && !hasVersions)) return null;
   const hasSplit = Object.keys(split).length > 0;
   const named = versions.flatMap(({ version, percent }) => (version === null ? [] : [[version, percent]]));
   return (
@@ -61,8 +68,7 @@ export function Versions({ app, service }: Props) {
         <ActionDialog
           app={app}
           title={`Calls of ${name}`}
-          actions={splitActions(service, hasSplit)}
-          shares={Object.fromEntries(named) as Readonly<Record<string, number | null>>}
+          actions={splitActions(service, split, Object.fromEntries(named) as Input["shares"])}
           onClose={() => setSplitting(false)}
         >
           <p class="state quiet">
@@ -72,24 +78,44 @@ export function Versions({ app, service }: Props) {
         </ActionDialog>
       )}
       {drain !== null && (
-        <ActionDialog
-          app={app}
-          title={`${drain.action.title} version ${drain.version} of ${name}`}
-          actions={[drain.action]}
-          onClose={() => setDrain(null)}
-        >
-          <p class="state quiet">This changes only the instances that are registered now.</p>
-          {drain.action.title === "Drain" &&
-            !versions.some(({ version, up }) => version !== drain.version && up > 0) && (
-              <div class="problem">
-                <Mark sign="suspect" />
-                <p>{name} will have no instance that is up.</p>
-              </div>
-            )}
-        </ActionDialog>
+        <DrainDialog app={app} service={service} drain={drain} onClose={() => setDrain(null)} />
       )}
     </section>
   );
+}
+
+function DrainDialog(props: Props & { readonly drain: Drain; readonly onClose: () => void }) {
+  const {
+    app,
+    service,
+    drain: { version, action },
+    onClose,
+  } = props;
+  const present = () => instancesOf(app, service, version);
+  return (
+    <ActionDialog
+      app={app}
+      title={`${nameOfAction(action, version)} of ${service.name}`}
+      actions={versionActions(service, version, present)}
+      only={action.kind}
+      gone={
+        present().length === 0 ? `The instances of version ${version} are no longer registered.` : undefined
+      }
+      onClose={onClose}
+    >
+      <p class="state quiet">This covers only the instances that are registered when you press the button.</p>
+    </ActionDialog>
+  );
+}
+
+function nameOfAction({ kind, title }: Action, version: string): string {
+  return `${title} ${kind === "wait" ? "of " : ""}version ${version}`;
+}
+
+/** As they are at this moment: a new snapshot replaces `service` while an action runs. */
+function instancesOf(app: App, { name }: Service, version: string | null): readonly InstanceJson[] {
+  const all = app.live.registry.services.get(name)?.instances.values() ?? [];
+  return [...all].filter((one) => (one.version ?? null) === version);
 }
 
 function Doubts({ doubts }: { readonly doubts: readonly string[] }) {
@@ -113,11 +139,7 @@ function Row(props: Props & { readonly share: VersionShare; readonly onDrain: (d
   const { app, service, share, onDrain } = props;
   const { namespace, name } = service;
   const { version, percent, callsPercent } = share;
-  // A new snapshot replaces `service` while a dialog is open.
-  const present = (): readonly InstanceJson[] =>
-    [...(app.live.registry.services.get(name)?.instances.values() ?? [])].filter(
-      (one) => (one.version ?? null) === version,
-    );
+  const present = () => instancesOf(app, service, version);
   const target = percentInWords(callsPercent);
   const counts = count(present());
   const { sign, word } =
@@ -139,11 +161,11 @@ function Row(props: Props & { readonly share: VersionShare; readonly onDrain: (d
       <span class="actions">
         {version !== null &&
           versionActions(service, version, present)
-            .filter(({ right }) => app.may(right))
+            .filter(({ isOffered, right }) => isOffered && app.may(right))
             .map((action) => (
               <button
                 key={action.title}
-                aria-label={`${action.title} version ${version}`}
+                aria-label={nameOfAction(action, version)}
                 onClick={() => onDrain({ version, action })}
               >
                 {action.title}

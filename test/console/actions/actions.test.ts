@@ -1,11 +1,7 @@
 import { expect, test } from "vitest";
-import {
-  actionsFor,
-  asCommand,
-  asCurl,
-  machineActions,
-  splitActions,
-} from "../../../src/console/actions/actions.ts";
+import { asCommand, asCurl } from "../../../src/console/actions/action.ts";
+import { actionsFor, splitActions } from "../../../src/console/actions/actions.ts";
+import { machineActions } from "../../../src/console/actions/drains.ts";
 import { instance } from "../instances.ts";
 
 const input = {
@@ -20,14 +16,14 @@ test("an action is shown as the request that it sends, and as the same command",
   const one = instance("pay", "a7", { namespace: "team-a" });
   const action = actionsFor(one, null).find(({ title }) => title === "Take out of service");
   const [call] = action?.calls(input) ?? [];
-  expect(call).toEqual({
-    method: "PUT",
-    path: "/v1/namespaces/team-a/services/pay/instances/a7/override",
+  expect(call).toMatchObject({
+    method: "PATCH",
+    path: "/v1/namespaces/team-a/services/pay/instances/a7/override?ifRevision=1",
     body: { status: "down", reason: "bad disk, Ann's ticket", endsInMs: 1_800_000 },
   });
   if (call === undefined) throw new Error("there is no such action");
   expect(asCurl(call, origin, true)).toBe(
-    `curl -X PUT ${origin}${call.path} \\
+    `curl -X PATCH '${origin}${call.path}' \\
   -H "Authorization: Bearer $ROLLCALL_TOKEN" \\
   -d '{"status":"down","reason":"bad disk, Ann'\\''s ticket","endsInMs":1800000}'`,
   );
@@ -37,11 +33,11 @@ test("an action is shown as the request that it sends, and as the same command",
 });
 
 test("a split names the versions that were given a percentage", () => {
-  const [split, end] = splitActions({ namespace: "team-a", name: "pay" }, true);
+  const [split, end] = splitActions({ namespace: "team-a", name: "pay" }, { v1: 50 }, {});
   expect(split?.calls(input)[0]).toEqual({
     method: "PUT",
     path: "/v1/namespaces/team-a/services/pay/settings",
-    body: { trafficSplit: { v1: 95, v2: 5 } },
+    body: { trafficSplit: { v1: 95, v2: 5 }, ifTrafficSplit: { v1: 50 } },
   });
   expect(split?.command(input)).toEqual(["split", "pay", "v1=95", "v2=5", "-n", "team-a"]);
   expect(end?.command(input)).toEqual(["split", "pay", "--clear", "-n", "team-a"]);
@@ -59,7 +55,9 @@ test("whoever deregisters an instance that renews is told that it will come back
 
 test("an instance has the actions that would change something", () => {
   const titles = (changes: object): readonly string[] =>
-    actionsFor(instance("pay", "a7", changes), null).map(({ title }) => title);
+    actionsFor(instance("pay", "a7", changes), null)
+      .filter(({ isOffered }) => isOffered)
+      .map(({ title }) => title);
   expect(titles({})).toEqual(["Drain", "Take out of service", "Change weight", "Deregister"]);
   expect(titles({ status: "draining" })[0]).toBe("Undrain");
   expect(titles({ status: "down", override: { status: "down", reason: "x" } })).toEqual([
@@ -77,7 +75,7 @@ test("a machine's drain includes the instances that are down, because they may c
     instance("web", "draining", { status: "draining" }),
     instance("web", "kept", { override: { status: "up", reason: "sale" }, declared: { status: "starting" } }),
   ];
-  const [drain, undrain] = machineActions({ namespace: "team-a", host: "10.0.0.7" }, () => instances);
+  const [drain, , undrain] = machineActions({ namespace: "team-a", host: "10.0.0.7" }, () => instances);
   const idsOf = (action: typeof drain) =>
     action?.calls(input).map(({ path }) => /instances\/([^/]+)/.exec(path)?.[1]);
   expect([idsOf(drain), idsOf(undrain)]).toEqual([

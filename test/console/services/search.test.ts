@@ -20,13 +20,17 @@ registry.apply(
         instance("pay", "a2", { tags: ["green"], zone: "us-1", metadata: { owner: "Money" } }),
       ],
       mail: [instance("mail", "b1", { status: "down" })],
+      cart: [
+        instance("cart", "c1", { status: "draining", statusReason: "drained: kernel" }),
+        instance("cart", "c2", { status: "down", override: { status: "down", reason: "bad disk" } }),
+      ],
     },
   },
   0,
 );
 
 test.each([
-  ["", ["pay", "mail"]],
+  ["", ["pay", "mail", "cart"]],
   ["PA", ["pay"]],
   ["a2", ["pay"]],
   ["pay us-1", ["pay"]],
@@ -34,8 +38,13 @@ test.each([
   ["tag:blue zone:us", []],
   ["owner=mon", ["pay"]],
   ["version:2.1", ["pay"]],
-  ["status:down", ["mail"]],
-  ["tag:", ["pay", "mail"]],
+  ["status:down", ["mail", "cart"]],
+  ["down", ["mail", "cart"]],
+  ["status:failing", ["mail"]],
+  ["status:out", ["cart"]],
+  ["out of service disk", ["cart"]],
+  ["draining kernel", ["cart"]],
+  ["tag:", ["pay", "mail", "cart"]],
   ["nothing", []],
 ])("a search for %j finds %j", (text, names) => {
   const query = parseQuery(text);
