@@ -8,28 +8,25 @@ import type { Config, OptionName } from "./base/config/options.ts";
 import { readConfig } from "./base/config/read-config.ts";
 import { readConfigFile } from "./base/config/read-file.ts";
 import { ConfigError } from "./base/config/start-error.ts";
+import { readAccess } from "./member/credentials.ts";
 import { Member } from "./member/member.ts";
 import type { OptionsFile } from "./member/next-start.ts";
-import { createLogger, type Logger, type RootLogger } from "./base/observability/logger.ts";
+import { createLogger, silentLogger, type Logger, type RootLogger } from "./base/observability/logger.ts";
 import { onStopSignals } from "./cluster/runtime/stop-signals.ts";
 
-/** Runs one member until it is told to stop. Rejects with a StartError, whose message is for the operator. */
-export async function serveMember(given: {
+export interface GivenOptions {
   readonly flags: Readonly<Partial<Record<OptionName, string>>>;
   readonly configPath: string | null;
   /** The option of the command line, which a member needs only for `--join`. */
   readonly caFile: string | undefined;
-}): Promise<void> {
+}
+
+/** Runs one member until it is told to stop. Rejects with a StartError, whose message is for the operator. */
+export async function serveMember(given: GivenOptions): Promise<void> {
   // Files that this process creates are readable by its user only.
   process.umask(0o077);
-  const { flags, configPath: path } = given;
-  const read = (): Config =>
-    readConfig({ flags, env: process.env, file: path === null ? null : readConfigFile(path) });
+  const [path, read] = [given.configPath, (): Config => configOf(given)];
   const config = read();
-  if (given.caFile !== undefined && config.joinTokenFile !== null && config.join?.startsWith("http:"))
-    throw new ConfigError([
-      `--ca-file names a CA, but the token of --join would go to ${config.join} without TLS. Write https://, or do without --ca-file and ROLLCALL_CA_FILE.`,
-    ]);
   const logger = createLogger({
     level: config.logLevel,
     format: config.logFormat,
@@ -47,6 +44,26 @@ export async function serveMember(given: {
   } finally {
     await logger.written();
   }
+}
+
+/** Reads the options and the files that they name, as a start does. Each reason is for the operator. */
+export function whyStartFails(given: GivenOptions): readonly string[] {
+  try {
+    readAccess(configOf(given), silentLogger);
+    return [];
+  } catch (error) {
+    if (error instanceof ConfigError) return error.problems;
+    throw error;
+  }
+}
+
+function configOf({ flags, configPath: path, caFile }: GivenOptions): Config {
+  const config = readConfig({ flags, env: process.env, file: path === null ? null : readConfigFile(path) });
+  if (caFile !== undefined && config.joinTokenFile !== null && config.join?.startsWith("http:"))
+    throw new ConfigError([
+      `--ca-file names a CA, but the token of --join would go to ${config.join} without TLS. Write https://, or do without --ca-file and ROLLCALL_CA_FILE.`,
+    ]);
+  return config;
 }
 
 async function start(config: Config, logger: Logger, optionsFile: OptionsFile | null): Promise<Member> {

@@ -5,11 +5,12 @@
 
 import { readFile } from "node:fs/promises";
 import type { Config } from "../base/config/options.ts";
-import { readTls, readTokensFile } from "../base/config/read-file.ts";
+import { readPeerSecrets, readTls, readTokensFile } from "../base/config/read-file.ts";
 import type { Doubt } from "../base/config/read-tokens.ts";
 import { ConfigError } from "../base/config/start-error.ts";
 import type { AccessToken } from "../base/lib/access-token.ts";
 import type { IssuerSettings } from "../base/lib/issuer.ts";
+import type { PeerSecrets } from "../base/lib/peer-secrets.ts";
 import type { TlsCredentials } from "../base/lib/tls-credentials.ts";
 import type { Logger } from "../base/observability/logger.ts";
 
@@ -21,6 +22,16 @@ export interface Credentials {
   readonly tls: TlsCredentials | null;
   /** For the peer port; null for plain HTTP. */
   readonly peerTls: TlsCredentials | null;
+}
+
+export interface Access extends Credentials {
+  readonly secrets: PeerSecrets | null;
+}
+
+/** What a start reads. Throws a ConfigError when a file cannot be used. */
+export function readAccess(config: Config, logger: Logger): Access {
+  const secrets = config.peerSecretFile === null ? null : readPeerSecrets(config.peerSecretFile);
+  return { secrets, ...readCredentials(config, logger) };
 }
 
 /** Throws a ConfigError when a file cannot be used. */

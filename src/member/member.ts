@@ -11,7 +11,7 @@ import type { ReadinessCheck } from "../api/types.ts";
 import { advertisedUrls, knownHostNames, type Urls } from "../base/config/addresses.ts";
 import { protocolTraits } from "../base/config/gateways.ts";
 import { options, type Config } from "../base/config/options.ts";
-import { readJoinToken, readPeerSecrets } from "../base/config/read-file.ts";
+import { readJoinToken } from "../base/config/read-file.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
 import { tlsModeOf, protocolsWithOptionalTls } from "../base/config/tls-modes.ts";
 import { isLoopback } from "../base/config/validate.ts";
@@ -43,11 +43,10 @@ import { openMemberStorage, type OpenedStorage } from "../cluster/storage/open-m
 import { StorageRefusal } from "../cluster/storage/refusal.ts";
 import { keptInWords, markWrongState } from "../cluster/storage/wrong-state.ts";
 import { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
-import type { PeerSecrets } from "../base/lib/peer-secrets.ts";
 import { PeerSecret } from "./peer-secret.ts";
 import { trustedCasIn } from "./pem.ts";
 import { CertificateExpiry } from "./certificate-expiry.ts";
-import { CredentialFiles, readCredentials, type Credentials } from "./credentials.ts";
+import { CredentialFiles, readAccess, type Access, type Credentials } from "./credentials.ts";
 import { connectionsWithin, filesNeeded, openFilesMax } from "./open-files.ts";
 import { HeldExpiry } from "../serving/reads/held-expiry.ts";
 import { LoginRenewals, renewalsEveryMs } from "../serving/access/login-renewals.ts";
@@ -144,18 +143,17 @@ export class Member {
   ): Promise<Member> {
     const { id } = config;
     if (id === null) throw new StartError("--id is missing.");
-    const secrets = config.peerSecretFile === null ? null : readPeerSecrets(config.peerSecretFile);
-    const credentials = readCredentials(config, logger);
+    const access = readAccess(config, logger);
     const routes = [...nativeRoutes, ...storeEndpoints, ...(await gatewayRoutes(config))];
     const storage = await openStorage({ ...config, id });
-    return new Member({ ...config, id }, logger, storage, { secrets, ...credentials }, routes, optionsFile);
+    return new Member({ ...config, id }, logger, storage, access, routes, optionsFile);
   }
 
   private constructor(
     config: MemberConfig,
     logger: Logger,
     storage: OpenedStorage,
-    access: Credentials & { readonly secrets: PeerSecrets | null },
+    access: Access,
     routes: readonly Route[],
     optionsFile: OptionsFile | null,
   ) {

@@ -31,10 +31,13 @@ import {
   ownRights,
   type SplitService,
 } from "../requests/examine.ts";
+import { examineStart } from "../requests/examine-start.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
 /** Many services can have the same problem. With `-o json` all are listed. */
 const shownOfEachCode = 10;
+
+const startWorks = "The member's options, and the files that they name, work with this release.";
 
 /** Explains why `rollcall services` may list fewer: it shows one namespace, and no stopped services. */
 function servicesInWords(services: readonly ServiceJson[]): string {
@@ -48,8 +51,22 @@ function servicesInWords(services: readonly ServiceJson[]): string {
 }
 
 export function define(command: Command): void {
-  command.addHelpText("after", help).action(async () => {
+  command.argument(
+    "[member...]",
+    "after --, a member's command line from serve on: also check that this release would start with it",
+  );
+  command.addHelpText("after", help).action(async (member: readonly string[]) => {
     const { api, connection, namespace, printDone } = contextOf(command);
+    if (member.length > 0) {
+      const problems = await examineStart(member);
+      if (problems.length > 0) {
+        printDone(inWords(problems, undefined).trim(), { problems }, ["start_fails"]);
+        throw new CommandFailure(exitCodes.failed, "");
+      }
+      // A member's machine has no token of an operator, so the cluster is asked only if it is named.
+      if (command.getOptionValueSourceWithGlobals("server") === "default")
+        return printDone(`${startWorks} The cluster was not asked: name it with --server.`, { problems }, []);
+    }
     api.waitsForStart = false;
     const isTimeoutGiven = command.getOptionValueSourceWithGlobals("timeout") !== "default";
     const examined = examine(connection, isTimeoutGiven ? "timeout" : "longer");
@@ -125,6 +142,7 @@ export function define(command: Command): void {
         : `${looked}\n${inWords(problems, consoleUrl)}${server}`;
     const paragraphs = [
       text,
+      member.length === 0 ? "" : startWorks,
       ...remarks.map((one) => `Remark: ${explained(one, consoleUrl)}`),
       notCompared.join("\n"),
       unconfirmed,
@@ -210,4 +228,8 @@ The worst problem comes first, each with a link to the manual. The exit status i
 Remarks follow on differences between members that may be deliberate: gateways, and voters on one host.
 Notes follow on learners, on members that are out of reach from here, on the busiest clients, on consumers that may not
 follow a traffic split, and on clients without a token or without TLS. Neither changes the exit status.
-With --timeout, each member gets that long to respond.`;
+With --timeout, each member gets that long to respond.
+
+Before an upgrade, run the new release on each member's machine, with the member's variables. It then asks the cluster
+only if --server or ROLLCALL_SERVER names it:
+  ${rollcall} doctor -- serve --config /etc/rollcall/rollcall.json`;

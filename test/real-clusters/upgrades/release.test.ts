@@ -1,12 +1,14 @@
 // The previous release and today's: one cluster, one data folder, one API. test/release has the data of older releases.
 
 import { execFile } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeEach, expect, test } from "vitest";
 import { keyStoreNames } from "../../../src/api/key-stores.ts";
 import type { Json } from "../../../src/api/types.ts";
+import { rollcall } from "../../cli/commands.ts";
 import { servedBackup } from "../../support/clusters/served-backup.ts";
 import * as Client from "../../../src/client/registry.ts";
 import { commandVersion } from "../../../src/state/common/versions.ts";
@@ -243,6 +245,37 @@ test.each([
     if (clients === "today") await followSeveralServices(clientUrl);
   },
 );
+
+test("doctor says which options would stop today's release, while the previous one runs with them", async () => {
+  const cluster = await TestCluster.prepare({ size: 1 });
+  const [member, [dnsPort]] = [cluster.member("n1"), await freePorts(1)];
+  const file = cluster.useTokens()["auth-tokens-file"]!;
+  const flags = { "auth-tokens-file": file, "dns-listen": `127.0.0.1:${dnsPort}` };
+  const tokens = readFileSync(file, "utf8");
+  writeFileSync(file, tokens.replace('{"name":', '{"name":"earlier","name":'));
+  run(member, earlier.program, flags);
+  await cluster.ready();
+  const serve = [
+    "serve",
+    "--id",
+    "n1",
+    ...Object.entries(member.settings.flags).flatMap(([flag, value]) => [`--${flag}`, value]),
+  ];
+  const doctor = (...more: string[]) =>
+    rollcall("doctor", "-s", member.clientUrl, "--token", cluster.token!, "--", ...serve, ...more);
+  const dnsReads = ["--dns-reads", "services"];
+
+  expect(await doctor()).toMatchObject({ status: 1, printed: expect.stringContaining("DNS has no tokens") });
+  expect(await doctor(...dnsReads)).toMatchObject({ status: 1, printed: expect.stringContaining(file) });
+  writeFileSync(file, tokens);
+  expect(await doctor(...dnsReads)).toMatchObject({
+    status: 0,
+    printed: expect.stringMatching(/Looked at 1 member.*work with this release/s),
+  });
+  await member.kill("SIGTERM");
+  run(member, undefined, { "dns-reads": "services" });
+  await cluster.ready();
+});
 
 test("a backup of the previous release is served and restored by today's", async () => {
   const { cluster, addressesOf } = await startRelease(earlier, { size: 1 });
