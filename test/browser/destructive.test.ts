@@ -258,6 +258,11 @@ async function prepared(
   return { page, dialog, submit, says: (text: RegExp) => expectShown(dialog.getByText(text).first()) };
 }
 
+/** The dialog of a token follows the list of tokens. Without that list, its page stays out of date. */
+async function holdTokenList(page: Page): Promise<void> {
+  await page.route(/\/v1\/tokens\?/, () => {});
+}
+
 /** With `X` for the name. Of the list of tokens, only its own line. */
 async function stateOf(shown: string, name: string): Promise<string> {
   const { status, printed } = await run(shown, name);
@@ -271,6 +276,7 @@ test.for(Object.entries(cases))(
     const [name, twin] = [`${action}-1`, `${action}-2`];
     for (const each of [name, twin]) await runAll(one.given, each);
     const [first, old] = [await prepared(context, one, name), await prepared(context, one, name)];
+    await holdTokenList(old.page);
     const before = await stateOf(one.shown, name);
     const condition = await conditionIn(old.dialog);
     await runAll([one.command], twin);
@@ -297,6 +303,7 @@ test("a rotation needs the right, happens once for a double click, and fails for
   const [name, rotation] = ["rotated", { ...ofToken, button: "Rotate", again: /no token/ }];
   await runAll(rotation.given, name);
   const [first, old] = [await prepared(context, rotation, name), await prepared(context, rotation, name)];
+  await holdTokenList(old.page);
   await useToken(first.page, "reader");
   await first.submit.click();
   await first.says(/reader/);

@@ -82,13 +82,25 @@ test("a new expiry leaves the grants alone, and an untouched dialog follows the 
   await expectShown(page.getByText("There is no stored token shop."));
 });
 
+test("an edit outlasts a change of the administrator's own grants, and Save keeps its place", async (context) => {
+  const { page, send, click, stored } = await setUp(context);
+  await page.getByRole("textbox", { name: "write" }).fill("keys:shop/");
+  await send("PATCH", "/v1/tokens/ada", { grants: { admin: ["cluster"] } });
+  await page.getByRole("link", { name: "Keys", exact: true }).waitFor({ state: "detached" });
+  expect(await page.getByRole("textbox", { name: "write" }).inputValue()).toBe("keys:shop/");
+  await click("Save");
+  await expectShown(page.getByText(/^Saved/));
+  expect((await stored())!.grants.write).toEqual(["keys:shop/"]);
+  expect(await page.locator("dialog[open] .buttons button").last().textContent()).toBe("Save");
+});
+
 test("a save whose response is lost keeps the text, and is no conflict", async (context) => {
   const { page, click, stored } = await setUp(context);
   await loseNextResponse(page);
   await page.getByRole("textbox", { name: "write" }).fill("keys:shop/");
   await click("Save");
   await expectShown(page.getByText("It may have received the request."));
-  await page.getByRole("button", { name: "Save" }).waitFor({ state: "detached" });
+  await expectShown(page.getByRole("button", { name: "Save", disabled: true }));
   expect(await page.getByRole("textbox", { name: "write" }).inputValue()).toBe("keys:shop/");
   expect(await page.getByText("Somebody else").count()).toBe(0);
   expect((await stored())!.grants.write).toEqual(["keys:shop/"]);

@@ -128,7 +128,7 @@ export function TokenDialog(props: {
       title={name}
       isUnsaved={isChanged}
       requests={requests}
-      onSubmit={async () => (isChanged && !isConflict ? save() : "")}
+      onSubmit={async () => (isConflict ? "" : save())}
       onClose={onClose}
       buttons={
         isConflict ? (
@@ -140,7 +140,10 @@ export function TokenDialog(props: {
           <>
             {button("Revoke", revoke)}
             {button("Rotate", rotate)}
-            {isChanged && <button class="primary">Save</button>}
+            {/* It keeps its place, so that the second half of a double click does not land on Rotate. */}
+            <button class="primary" disabled={!isChanged}>
+              Save
+            </button>
           </>
         )
       }

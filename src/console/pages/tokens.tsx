@@ -1,7 +1,7 @@
 /** The tokens, with what each may do. */
 
-import { useState } from "preact/hooks";
-import type { Json } from "../../api/types.ts";
+import { useRef, useState } from "preact/hooks";
+import type { Json, TokenJson } from "../../api/types.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
@@ -23,7 +23,12 @@ export function TokensPage({ app }: { readonly app: App }) {
     const text = `${name} ${grantLines(grants).join(" ")}`.toLowerCase();
     return words.every((word) => text.includes(word));
   });
-  const opened = response?.tokens.find(({ name, source }) => name === item[0] && source === "cluster");
+  // The dialog and its edit outlast a list that is refused, or read again after a change of the user's grants.
+  const last = useRef<TokenJson>(undefined);
+  const opened = (response?.tokens ?? [last.current]).find(
+    (token) => token?.source === "cluster" && token.name === item[0],
+  );
+  last.current = opened;
   const close = (): void => {
     setNew(false);
     app.replaceRoute({ item: [] });
