@@ -1,5 +1,6 @@
 // Tasks with keys and configurations: exact bytes, files, folders, searches, imports, mistakes, and the keyboard.
 
+import { utimesSync } from "node:fs";
 import type { Locator, Page } from "playwright-core";
 import { expect, test, type TestContext } from "vitest";
 import { keyPath, type KeyStoreName } from "../../src/api/key-stores.ts";
@@ -185,6 +186,24 @@ test("an import lists what differs, and replaces it only when asked to", async (
   await click(page, "Replace 1");
   await expectShown(page.getByText("A replaced text is in its configuration, under Compare with."));
   expect(await content()).toBe("exported");
+});
+
+test("a ZIP that was saved again is not taken for a dead member, and can be chosen again", async (context) => {
+  await send("PUT", configurationAt("again", "a"), { content: "1" });
+  const page = await openConsole(context, "configurations/again");
+  const [download] = await Promise.all([page.waitForEvent("download"), click(page, "Export")]);
+  const zip = await download.path();
+  await click(page, "Import");
+  await page.getByLabel(/^A ZIP/).setInputFiles(zip);
+  await click(page, "Compare");
+  await expectShown(page.getByText("1 equal"));
+  utimesSync(zip, 0, 1_000);
+  await field(page, "Into the namespace").fill("elsewhere");
+  await click(page, "Compare");
+  await expectShown(page.getByText("has changed or cannot be read. Choose it again."));
+  await page.getByLabel(/^A ZIP/).setInputFiles(zip);
+  await click(page, "Compare");
+  await expectShown(page.getByText("1 missing"));
 });
 
 test("an export of a search says that it has only the matches", async (context) => {

@@ -9,6 +9,13 @@ import { refusal } from "./refusal.ts";
 /** No value is larger, and a file of gigabytes would stop the tab. */
 const bytesMax = 1.5 * 1024 * 1024;
 
+/** A browser refuses to read a file that was saved again after the user chose it. */
+export function bytesOfFile(file: File): Promise<ArrayBuffer> {
+  return file
+    .arrayBuffer()
+    .catch(() => Promise.reject(refusal(`${file.name} has changed or cannot be read. Choose it again.`)));
+}
+
 /** `onBytes` may throw a refusal. */
 export function FileButton(props: {
   readonly requests: Requests;
@@ -18,9 +25,7 @@ export function FileButton(props: {
   const take = async (file: File): Promise<string> => {
     if (file.size > bytesMax)
       throw refusal(`${file.name} is larger than the limit of ${bytesInWords(bytesMax)}.`);
-    const bytes = await file
-      .arrayBuffer()
-      .catch(() => Promise.reject(refusal(`${file.name} cannot be read.`)));
+    const bytes = await bytesOfFile(file);
     if (!mayDiscard()) return "";
     props.onBytes(new Uint8Array(bytes));
     return `${file.name} is in the editor, and is not stored yet.`;

@@ -8,6 +8,7 @@ import type { App } from "../app.ts";
 import { FormDialog, TextField, useRequests } from "../components/form-dialog.tsx";
 import { Differences } from "../editor/text-editor.tsx";
 import { ConflictNotice } from "./conflict.tsx";
+import { bytesOfFile } from "./file-button.tsx";
 import { mustBeNamespace, queryOf } from "./namespace.ts";
 import { SomeNames } from "./some-names.tsx";
 
@@ -21,8 +22,8 @@ interface Comparison extends ImportPreview {
 
 const nameOf = ({ group, dataId }: ConfigurationName): string => `${group}/${dataId}`;
 
-function send<Result>(file: File, namespace: string, query: string): Promise<Result> {
-  const body = new Blob([file], { type: "application/zip" });
+async function send<Result>(file: File, namespace: string, query: string): Promise<Result> {
+  const body = new Blob([await bytesOfFile(file)], { type: "application/zip" });
   return ask(`/v1/configurations/import${queryOf(namespace)}&${query}`, { method: "POST", body });
 }
 
@@ -39,6 +40,8 @@ export function ImportDialog(props: {
   const [importedInto, setImportedInto] = useState<string | null>(null);
   const shown = last?.file === file && last.namespace === namespace ? last : null;
 
+  const choose = ({ currentTarget }: { readonly currentTarget: HTMLInputElement }): void =>
+    setFile(currentTarget.files?.[0] ?? null);
   const compare = async (): Promise<void> => {
     mustBeNamespace(namespace);
     if (file !== null)
@@ -106,7 +109,9 @@ export function ImportDialog(props: {
           type="file"
           accept=".zip"
           required
-          onChange={({ currentTarget }) => setFile(currentTarget.files?.[0] ?? null)}
+          onChange={choose}
+          // The browser sends this event instead when the user chooses the same path again.
+          onCancel={choose}
         />
       </label>
       <TextField label="Into the namespace" value={namespace} onInput={setNamespace} />
