@@ -243,6 +243,7 @@ test("after a mistake, the form says what is wrong in plain words and keeps the 
   await field(page, "Content").fill("kept");
   for (const [label, wrong, sentence, right] of [
     ["Data id", "..", /^The data id must have/, "a"],
+    ["Data id", "a ", /ends with a space/, "a"],
     ["Group", "..", /^The group must have/, "DEFAULT_GROUP"],
     ["Namespace", "my ns", /^The namespace must have/, "mistakes"],
     ["Namespace", "public", /Enter default instead/, "mistakes"],
@@ -255,6 +256,8 @@ test("after a mistake, the form says what is wrong in plain words and keeps the 
   await expectShown(page.getByText("a is published."));
   await expectShown(page.getByRole("link", { name: "a", exact: true }));
   expect((await send("GET", configurationAt("mistakes", "a"))).body["content"]).toBe("kept");
+  await page.goto(`${member().clientUrl}/#/configurations/mistakes/DEFAULT_GROUP/..`);
+  await expectShown(page.getByText(/^The data id must have/));
 
   for (const [store, key, sentence] of [
     ["consul", "/lead/slash", /Remove the first slash/],

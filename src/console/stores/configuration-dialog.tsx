@@ -33,15 +33,23 @@ function contentOf({ content, type, encryptedDataKey }: Content): Content {
   return { content, type, encryptedDataKey };
 }
 
-function sourceOf(path: string): Source<Configuration, Content> {
+/** A browser would drop `..` from the path, and so ask for something else. */
+function mustBeName({ dataId, group }: ConfigurationName): void {
+  if (!isServiceName(dataId)) throw refusal(`The data id must have ${serviceNameRule}`);
+  if (!isServiceName(group)) throw refusal(`The group must have ${serviceNameRule}`);
+}
+
+function sourceOf(name: ConfigurationName, path: string): Source<Configuration, Content> {
   return {
-    read: () =>
-      ask<Configuration>(path).catch((error: unknown) => {
+    read: async () => {
+      mustBeName(name);
+      return ask<Configuration>(path).catch((error: unknown) => {
         if (!hasCode(error, "not_found")) throw error;
         return ask<Configuration>(`${path}&deleted=true`).catch((second: unknown) =>
           Promise.reject(hasCode(second, "not_found") ? error : second),
         );
-      }),
+      });
+    },
     valueOf: contentOf,
     isSame: (one, other) =>
       one.content === other.content &&
@@ -80,7 +88,7 @@ export function ConfigurationDialog(props: {
   const { namespace } = app.route;
   const path = configurationPath(name) + queryOf(namespace);
   const requests = useRequests();
-  const edit = useEdit(requests, sourceOf(path));
+  const edit = useEdit(requests, sourceOf(name, path));
   /** The position of the version that is compared with the draft; -1 is the published one. */
   const [compared, setCompared] = useState(-1);
   const dialog = { title: name.dataId, namespace, isWide: true, requests, onClose } as const;
@@ -197,7 +205,7 @@ export function NewConfigurationDialog(props: {
   const requests = useRequests();
   const [name, setName] = useState({ namespace: app.route.namespace, group: "DEFAULT_GROUP", dataId: "" });
   const path = configurationPath(name) + queryOf(name.namespace);
-  const edit = useNewEdit(sourceOf(path), { content: "", type: "text", encryptedDataKey: "" });
+  const edit = useNewEdit(sourceOf(name, path), { content: "", type: "text", encryptedDataKey: "" });
   const type = typeOfName(name.dataId);
   const language = languageOf(type);
   const rename = (field: keyof FullName) => (text: string) => {
@@ -205,9 +213,10 @@ export function NewConfigurationDialog(props: {
     edit.renamed();
   };
   const publish = async (): Promise<void> => {
-    // A browser would drop `..` from the path, and so ask for something else.
-    if (!isServiceName(name.dataId)) throw refusal(`The data id must have ${serviceNameRule}`);
-    if (!isServiceName(name.group)) throw refusal(`The group must have ${serviceNameRule}`);
+    mustBeName(name);
+    // It would look like the name without the space, and no client would ask for it.
+    if ([name.dataId, name.group].some((part) => part !== part.trim()))
+      throw refusal("The data id or the group begins or ends with a space. Remove it.");
     mustBeNamespace(name.namespace);
     if (await put(edit, "create", { path, value: { ...edit.draft, type }, language })) onClose(name);
   };
