@@ -17,6 +17,8 @@ interface Problem {
   readonly errors?: readonly FieldFault[];
 }
 
+const needsLeader = "This request needs the cluster's leader, and no leader has answered.";
+
 /** An error that the API describes, or a member that does not respond (`status` 0). */
 export class ApiError extends Error {
   readonly status: number;
@@ -27,7 +29,9 @@ export class ApiError extends Error {
 
   constructor(status: number, problem: Problem) {
     const ofFields = problem.errors?.map(faultInWords).join(" ");
-    super(ofFields || (problem.detail ?? `The member responded with status ${status}.`));
+    // The API advises a parameter, which a user of the console cannot give.
+    const detail = problem.detail?.endsWith("consistency=local") === true ? needsLeader : problem.detail;
+    super(ofFields || (detail ?? `The member responded with status ${status}.`));
     this.subcode = problem.subcode;
     this.status = status;
     this.code = problem.code ?? "internal";

@@ -333,6 +333,22 @@ test("a new key replaces only the version that the user has seen", async (contex
   await expectDone();
 });
 
+test("a save without a leader says so in plain words, and can be repeated", async (context) => {
+  const cluster = await TestCluster.start();
+  const follower = cluster.others(await cluster.leader())[0]!;
+  await cluster.request(follower, "PUT", keyPath("etcd", "a"), { value: "first" });
+  const page = await openPage(context, { mayFail: true });
+  await page.goto(`${follower.clientUrl}/#/keys/etcd/a`);
+  await type(page, "Value", "mine");
+  for (const other of cluster.others(follower.id)) await other.kill();
+  await click(page, "Save");
+  await expectShown(page.locator("dialog .progress.failed", { hasText: "needs the cluster's leader" }));
+  for (const other of cluster.others(follower.id)) other.start();
+  await cluster.ready();
+  await click(page, "Save");
+  await expectShown(page.getByText(/^Saved/));
+});
+
 test("a publication during a failover is stored once", async (context) => {
   const cluster = await TestCluster.start();
   const leader = cluster.member(await cluster.leader());
