@@ -189,8 +189,10 @@ export function failureOf(
     const { problem, advice } = nobodyResponds(asked);
     return new CommandFailure(exitCodes.unavailable, `${problem} ${advice}`);
   }
+  // The command chooses every parameter, so an unknown one is newer than the member.
+  const isUnknown = error.errors.some(({ detail }) => detail.startsWith("is not a known parameter"));
   // A script would take the status of "not found" to mean that there is no such data.
-  if (error.subcode === "no_endpoint")
+  if (error.subcode === "no_endpoint" || isUnknown)
     return new CommandFailure(
       exitCodes.failed,
       `${server} runs an older release, which does not know this request. To see which: ${rollcall} status`,

@@ -239,3 +239,10 @@ test("a write that is redirected had no effect", async () => {
   expect(status).not.toBe(6);
   expect(noted).not.toContain("may have taken effect");
 });
+
+test("a member that does not know a parameter is said to run an older release", async () => {
+  const errors = [{ pointer: "contains", detail: "is not a known parameter; known are prefix, limit" }];
+  const old = await fakeApi(() => ({ status: 400, body: { code: "invalid_argument", errors } }));
+  const { status, noted } = await rollcall("keys", "list", "etcd", "--contains", "a", "-s", old.url);
+  expect([status, noted]).toEqual([1, expect.stringContaining(`${old.url} runs an older release`)]);
+});
