@@ -1,6 +1,7 @@
 /** Finds entries of the audit trail by the words that a person sees in their rows. */
 
 import { detailInWords } from "../../base/lib/audit.ts";
+import { authorInWords } from "../../base/lib/person.ts";
 import type { AuditEntry } from "./view.ts";
 
 /** An entry must have every word, in any case. A word after `by:` must be in the name of its token or its person. */
@@ -23,8 +24,10 @@ function authorOf({ by, person }: AuditEntry): string {
 }
 
 function rowOf(entry: AuditEntry): string {
-  const { action, subject, detail, address, protocol } = entry;
-  return [action, subject, detailInWords({ action, detail }), authorOf(entry), address, protocol].join(" ");
+  const { action, subject, detail, by, person, address, protocol } = entry;
+  const author = authorInWords(by, person);
+  // With the console's separator, so that a text that is copied from a row finds it.
+  return [action, subject, detailInWords({ action, detail }), author, address, protocol].join(" · ");
 }
 
 /** Whether an entry for many keys, such as `etcd:/jobs/*`, covers this key. The store may be left out. */

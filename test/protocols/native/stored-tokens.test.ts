@@ -118,6 +118,7 @@ test("the trail is searched by any words of a row, in any case", async () => {
   expect(await actions("key.delete")).toEqual(["key.delete"]);
   expect(await actions("by: SHO")).toEqual(["key.write"]);
   expect(await actions("flags by:adm")).toEqual(["key.delete"]);
+  expect(await actions("key.delete 127.0.0.1 · native")).toEqual(["key.delete"]);
   expect(await actions("flags nothing")).toEqual([]);
 });
 
