@@ -17,7 +17,9 @@ const fieldsInWords: Readonly<Record<string, string>> = {
 export function faultInWords({ pointer, detail }: FieldFault): string {
   const [field = "request", ...inner] = pointer.split("/").filter((part) => part !== "");
   // A shape such as "an object" says nothing to somebody who has filled in a form.
-  const rule = detail.replace(/; got (?:an object|a list|an array|"")$/, "").replace("; got ", ", and not ");
+  const rule = detail
+    .replace(/; got (?:an object|a list|an array|"")$/, "")
+    .replace("; got ", ". You entered ");
   const name = fieldsInWords[field] ?? field.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
   const [part] = inner.filter((one) => !/^\d+$/.test(one));
   const subject = part === undefined ? `The ${name}` : `In the ${name}, an entry under "${part}"`;
