@@ -20,7 +20,7 @@ export default defineConfig(({ mode }) => ({
     assetsInlineLimit: 0,
     modulePreload: false,
     // In kB. The manual is above the default of 500, and is loaded on demand.
-    chunkSizeWarningLimit: 1_000,
+    chunkSizeWarningLimit: 1_500,
     target: "es2025",
     // On a busy machine, the first command of the README would print this warning.
     rolldownOptions: { checks: { bundlerTimings: false } },

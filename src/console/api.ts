@@ -29,8 +29,8 @@ export class ApiError extends Error {
 
   constructor(status: number, problem: Problem) {
     const ofFields = problem.errors?.map(faultInWords).join(" ");
-    // The API advises a parameter, which a user of the console cannot give.
-    const detail = problem.detail?.endsWith("consistency=local") === true ? needsLeader : problem.detail;
+    // For a read, the API advises a parameter, which a user of the console cannot give.
+    const detail = problem.code === "no_leader" && problem.outcome === "none" ? needsLeader : problem.detail;
     super(ofFields || (detail ?? `The member responded with status ${status}.`));
     this.subcode = problem.subcode;
     this.status = status;

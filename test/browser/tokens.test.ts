@@ -162,7 +162,7 @@ test("an administrator who ends their own secret sees the new one, and stays log
 });
 
 test("a new token has no grant unless it is typed, and a wrong one is explained without a path", async (context) => {
-  const { page, click } = await setUp(context);
+  const { page, click, questions } = await setUp(context);
   await click("Close");
   await click("New token");
   expect(await page.getByRole("textbox", { name: "read" }).inputValue()).toBe("");
@@ -171,4 +171,15 @@ test("a new token has no grant unless it is typed, and a wrong one is explained 
   await page.getByLabel("Name").press("Enter");
   await expectShown(page.getByText(/^In the grants, an entry under "write" must be/));
   expect(await page.getByRole("textbox", { name: "write" }).inputValue()).toBe("key:pay/");
+  await page.keyboard.press("Escape");
+  await expect.poll(() => questions).toEqual(["Discard your changes?"]);
+});
+
+test("a token that may read only some keys is not told that there are none", async (context) => {
+  const { send, url } = await startWithContent();
+  const { token } = await send("POST", "/v1/tokens", { name: "shop", grants: { read: ["keys:shop/"] } });
+  const page = await openPage(context, { mayFail: true });
+  await page.goto(`${url}/#/keys/etcd`);
+  await logIn(page, token as string);
+  await expectShown(page.getByText("have stored no keys that you may read."));
 });

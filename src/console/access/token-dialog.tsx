@@ -46,6 +46,7 @@ export function NewTokenDialog({ app, onClose }: { readonly app: App; readonly o
   return (
     <FormDialog
       title="New token"
+      isUnsaved={Object.values(typed).some((lines) => lines !== "")}
       requests={requests}
       onSubmit={create}
       onClose={onClose}

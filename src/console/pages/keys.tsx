@@ -48,6 +48,7 @@ function Store({ app, store }: { readonly app: App; readonly store: KeyStoreName
   const [, key] = item;
   const [opened, open] = useState<"new" | "delete" | null>(null);
   const pages = usePages(search);
+  const seesAll = app.session.access?.grants.some(({ on, prefix }) => on === "keys" && prefix === "");
   const isFolder = search === "" || search.endsWith("/");
   const wanted = isFolder ? { prefix: search, folders: "true" } : { contains: search };
   const query = { ...wanted, limit: String(shownMax), cursor: pages.cursors.at(-1) };
@@ -103,7 +104,7 @@ function Store({ app, store }: { readonly app: App; readonly store: KeyStoreName
       {response !== null && isEmpty && (
         <p class="more quiet">
           {search === ""
-            ? `${keyStoreTitles[store]} clients have stored no keys.`
+            ? `${keyStoreTitles[store]} clients have stored no keys${seesAll ? "" : " that you may read"}.`
             : isFolder
               ? "No key has this prefix. Without the last slash, all names are searched."
               : "No key has this text in its name."}
