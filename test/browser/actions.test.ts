@@ -7,6 +7,7 @@ import {
   clusterSizes,
   conditionIn,
   forEveryDialog,
+  openEveryCase,
   prepare,
   untilConditionIsNew,
   type Scene,
@@ -111,27 +112,29 @@ describe.for(clusterSizes)("with %i members", { timeout: 300_000 }, (size) => {
       expect(await dialog.getByRole("list", { name: "Changes" }).count()).toBe(0);
     }));
 
-  test("when the member dies, a dialog says so, keeps the text, and works when the member is back", (context) =>
-    forEveryDialog(context, size, async (scene) => {
-      const { subject, tab, dialog, submit, status } = scene;
-      const member = subject.cluster.member("n1");
-      await prepare(scene);
-      await member.kill();
+  test("when the member dies, a dialog says so, keeps the text, and works when the member is back", async (context) => {
+    const { cluster, inAll } = await openEveryCase(context, size);
+    const member = cluster.member("n1");
+    await inAll(prepare);
+    await member.kill();
+    await inAll(async ({ dialog, submit, status }) => {
       await submit.click();
       await expectShown(status.getByText(/The member does not answer\./));
       expect(await status.innerText()).toContain("It is safe to repeat the action.");
-      const watching = tab.waitForResponse(
-        (response) => response.url().includes("/v1/watch") && response.ok(),
-      );
-      member.start();
-      await Promise.all([subject.cluster.ready(), watching]);
+      await expectShown(dialog.getByText(/Old data:/));
+    });
+    member.start();
+    await cluster.ready();
+    await inAll(async (scene) => {
+      const { subject, dialog, submit, status } = scene;
       await dialog.getByText(/Old data:/).waitFor({ state: "detached" });
       await expectTextKept(scene);
       await submit.click();
       // The member has lost its records of clients, so a drain must wait for any that may poll.
       await expectShown(status.getByText(/^Done|^Waiting up to .* for unknown consumers/));
       await expect.poll(() => subject.state(), patiently).toBe(scene.result);
-    }));
+    });
+  });
 
   test("an action needs only the keyboard, and the focus is never lost", (context) =>
     forEveryDialog(context, size, async (scene) => {

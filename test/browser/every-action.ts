@@ -296,36 +296,60 @@ export interface Scene extends Case {
 /** The sizes of cluster that `forEveryDialog` must be called with. Only a transfer needs several members. */
 export const clusterSizes = [1, 3] as const;
 
-/** Calls `play` at the page of each case, one after the other. */
-export async function forEveryDialog(
-  test: TestContext,
-  size: number,
-  play: (scene: Scene) => Promise<void>,
-): Promise<void> {
+/** Each case with the name of its service. */
+function casesFor(size: number): readonly (readonly [string, Case])[] {
+  return Object.entries(dialogs)
+    .flatMap(([kind, cases]) => cases.map((one, i) => [`${kind.toLowerCase()}-${i}`, one] as const))
+    .filter(([, { page }]) => (page === "cluster") === size > 1);
+}
+
+/** Registers what the case needs, and shows its page in a tab that has logged in. */
+async function stage(tab: Page, subject: Subject, one: Case): Promise<Scene> {
+  for (const id of ["a1", "a2"]) await subject.register(id);
+  await one.given?.(subject);
+  const url = subject.cluster.member("n1").clientUrl;
+  await tab.goto(`${url}/#/${one.page}${one.page === "cluster" ? "" : `/default/${subject.name}`}`);
+  // So that the page has all that was given.
+  await tab.reload();
+  const dialog = tab.getByRole("dialog");
+  const submit = dialog.getByRole("button", { name: one.button, exact: true });
+  return { ...one, subject, tab, dialog, submit, status: dialog.getByRole("status") };
+}
+
+type Play = (scene: Scene) => Promise<void>;
+
+/** A failure names the case, and what its dialog shows. */
+function perform(scene: Scene, play: Play): Promise<void> {
+  return play(scene).catch(async (cause: unknown) => {
+    const shown = (await scene.dialog.allInnerTexts()).join();
+    throw new Error(`${scene.subject.name} failed, with the dialog: ${shown}`, { cause });
+  });
+}
+
+async function openLoggedIn(test: TestContext, url: string, secret: string): Promise<Page> {
   const tab = await openPage(test, { mayFail: true });
-  const { cluster, url, secret } = await startWithContent(size);
   await tab.goto(url);
   await logIn(tab, secret);
-  for (const [kind, cases] of Object.entries(dialogs))
-    for (const [i, one] of cases.entries()) {
-      if ((one.page === "cluster") !== size > 1) continue;
-      const subject = new Subject(cluster, `${kind.toLowerCase()}-${i}`);
-      for (const id of ["a1", "a2"]) await subject.register(id);
-      await one.given?.(subject);
-      await tab.goto(`${url}/#/${one.page}${one.page === "cluster" ? "" : `/default/${subject.name}`}`);
-      // So that the page has all that was given.
-      await tab.reload();
-      const dialog = tab.getByRole("dialog");
-      const submit = dialog.getByRole("button", { name: one.button, exact: true });
-      await play({ ...one, subject, tab, dialog, submit, status: dialog.getByRole("status") }).catch(
-        async (cause: unknown) => {
-          throw new Error(
-            `${subject.name} failed, with the dialog: ${(await dialog.allInnerTexts()).join()}`,
-            { cause },
-          );
-        },
-      );
-    }
+  return tab;
+}
+
+/** Calls `play` at the page of each case, one after the other. */
+export async function forEveryDialog(test: TestContext, size: number, play: Play): Promise<void> {
+  const { cluster, url, secret } = await startWithContent(size);
+  const tab = await openLoggedIn(test, url, secret);
+  for (const [name, one] of casesFor(size))
+    await perform(await stage(tab, new Subject(cluster, name), one), play);
+}
+
+/** A tab for each case, so that one failure of the cluster serves all. `inAll` calls `play` in all tabs at once. */
+export async function openEveryCase(test: TestContext, size: number) {
+  const { cluster, url, secret } = await startWithContent(size);
+  const scenes = await Promise.all(
+    casesFor(size).map(async ([name, one]) =>
+      stage(await openLoggedIn(test, url, secret), new Subject(cluster, name), one),
+    ),
+  );
+  return { cluster, inAll: (play: Play) => Promise.all(scenes.map((scene) => perform(scene, play))) };
 }
 
 /** Opens the dialog and fills it in, so that only the last click is missing. */
