@@ -5,6 +5,7 @@ import { expect, test, type TestContext } from "vitest";
 import { TestCluster } from "../support/clusters/cluster.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 import { Subject } from "./every-action.ts";
+import { logIn, startWithContent } from "./every-page.ts";
 import { checkLayout } from "./layout.ts";
 
 useBrowser();
@@ -73,6 +74,36 @@ test("a drain goes on when instances leave, and its wait can be resumed", async 
   await subject.send("DELETE", `instances/${last!.id}`);
   await poll();
   await expectShown(status.getByText(/^Done.* All consumers know\.$/));
+});
+
+test("a drain does not judge its result by old data", async (context) => {
+  const { page, subject, url, dialog, status } = await begin(context, "stale");
+  await page.goto(`${url}/#/services/default/stale`);
+  await click(page, "Drain version v1");
+  await page.route(/\/v1\/watch/, (route) => route.fulfill({ status: 503, json: { detail: "No room." } }));
+  // The page reopens its watch after this event.
+  await page.evaluate(`document.dispatchEvent(new Event("visibilitychange"))`);
+  await expectShown(dialog.getByText(/Old data:/));
+  await click(page, "Drain");
+  await expectShown(status.getByText(/^This page has old data, so it cannot check the result\./));
+  expect(await subject.state()).toBe("a1 draining, a2 draining");
+  await page.unrouteAll();
+  await dialog.getByText(/Old data:/).waitFor({ state: "detached" });
+  await click(page, "Drain");
+  await expectShown(status.getByText(/^Done/));
+});
+
+test("a drain takes back its success when another instance registers", async (context) => {
+  const { page, subject, url, status } = await begin(context, "late");
+  await page.goto(`${url}/#/services/default/late`);
+  await click(page, "Drain version v1");
+  await click(page, "Drain");
+  await expectShown(status.getByText(/^Done.* All consumers know\.$/));
+  await subject.register("a3");
+  await expectShown(status.getByText(/^late\/a3 is up, and not drained\./));
+  await click(page, "Drain");
+  await expectShown(status.getByText(/^Done/));
+  expect(await subject.state()).toBe("a1 draining, a2 draining, a3 draining");
 });
 
 test("a drain without a majority gives the cause once for all its instances", async (context) => {
@@ -172,6 +203,23 @@ test("without the history, no page claims that something is not in it", async (c
   await expectShown(page.getByText("The history has not been read."));
   await page.goto(`${url}/#/history`);
   await expectShown(page.getByText("The history cannot be read. The member does not answer."));
+});
+
+test("a search of the history may be too long, also in the middle of a character", async (context) => {
+  const { page, url } = await begin(context, "long");
+  await page.goto(`${url}/#/history`);
+  await page.getByLabel("Search the history").fill(`${"a".repeat(255)}😀`);
+  await expectShown(page.getByText("No events match."));
+});
+
+test("a token for some services is not told that the cluster has no link", async (context) => {
+  const page = await openPage(context, { mayFail: true });
+  const { send, url } = await startWithContent();
+  const { token } = await send("POST", "/v1/tokens", { name: "shop", grants: { read: ["services:shop-"] } });
+  await page.goto(`${url}/#/links`);
+  await logIn(page, token as string);
+  await checkLayout(page, "links-limited", "The token shop may not read links.");
+  expect(await page.getByText("This cluster has no").count()).toBe(0);
 });
 
 test("the first steps for Node say how to install the client", async (context) => {

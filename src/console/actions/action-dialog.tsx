@@ -10,7 +10,7 @@ import { Code } from "../components/code.tsx";
 import { Scope } from "../components/form-dialog.tsx";
 import { OldData } from "../components/old-data.tsx";
 import { isOfCluster } from "../route.ts";
-import { runAction, type Progress } from "./run-action.ts";
+import { inShort, runAction, type Progress } from "./run-action.ts";
 
 export function ActionDialog(props: {
   readonly app: App;
@@ -50,6 +50,11 @@ export function ActionDialog(props: {
   const [seen, setSeen] = useState(actions);
   const isBusy = progress?.kind === "waiting";
   const isDone = progress?.kind === "done";
+  // "All consumers know" must not stay while a new instance is up. A hidden tab hears of it only after the wait.
+  const undone = isDone ? inShort(action?.shortfalls?.([]) ?? []) : "";
+  useEffect(() => {
+    if (undone !== "") setProgress({ kind: "failed", text: undone });
+  }, [undone]);
   const changes =
     action === undefined || isBusy || isDone || gone !== undefined || action.isInEffect?.(input) === true
       ? []

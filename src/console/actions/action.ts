@@ -68,7 +68,7 @@ export interface Action {
   readonly command: (input: Input) => readonly string[];
   /** Why the input must not be sent; null if it may. */
   readonly fault?: (input: Input) => string | null;
-  /** Asked when the page has seen the changes. A sentence for each thing that the action has not achieved. */
+  /** A sentence for each thing that the action has not achieved. Asked when the page has seen the changes, and later without responses. */
   readonly shortfalls?: (responses: readonly ApiResponse[]) => readonly string[];
 }
 

@@ -31,6 +31,9 @@ type Reply = ApiResponse & { readonly call: ApiRequest; readonly isGone?: true }
 
 /** The page has not heard of the change yet. The dialog shows it as soon as it has. */
 const outdated = "It has changed meanwhile. Look at it again before you repeat the action.";
+/** Old data would show drained instances as up, and leave out new ones. */
+const unchecked =
+  "This page has old data, so it cannot check the result. Repeat the action when the data is current.";
 
 /** `signal` ends the wait for consumers. `show` gets the progress of the requests and of that wait. */
 export async function runAction(
@@ -59,7 +62,12 @@ export async function runAction(
   const failures = failuresInWords(errors, calls.length);
   // The instances would only repeat that nothing was achieved.
   if (errors.length > 0 && replies.length === 0) return { kind: "failed", text: inShort(failures) };
-  const shortfalls = (): readonly string[] => [...failures, ...(action.shortfalls?.(replies) ?? [])];
+  const shortfalls = (): readonly string[] => [
+    ...failures,
+    ...(live.failure !== null && action.instances !== undefined
+      ? [unchecked]
+      : (action.shortfalls?.(replies) ?? [])),
+  ];
   if (shortfalls().length > 0) return { kind: "failed", text: inShort(shortfalls()) };
 
   const late = new Set(
@@ -99,7 +107,7 @@ export async function runAction(
       };
     }
   }
-  // An instance may have registered during the wait.
+  // An instance may have registered during the wait, or the watch may have failed.
   if (shortfalls().length > 0) return { kind: "failed", text: inShort(shortfalls()) };
   if (pollings.some(isUnfinished))
     return { kind: "failed", text: `Not all consumers know yet. ${inShort(gaps)} Repeat it to wait longer.` };
@@ -152,7 +160,7 @@ function asSentence(message: string): string {
 }
 
 /** Each sentence once, and only the first few. */
-function inShort(sentences: readonly string[]): string {
+export function inShort(sentences: readonly string[]): string {
   const all = [...new Set(sentences)];
   const more = all.length > sentencesMax ? ` And ${all.length - sentencesMax} more.` : "";
   return all.slice(0, sentencesMax).join(" ") + more;

@@ -25,7 +25,11 @@ export function HistoryPage({ app }: { readonly app: App }) {
   const { live, route } = app;
   const choice = route.item[0] === "removals" ? "removals" : "";
   const choose = (part: string): void => app.replaceRoute({ item: part === "" ? [] : [part] });
-  const search = route.search.trim().slice(0, searchChars);
+  // The cut may leave half of a character, which no URL can hold.
+  const search = route.search
+    .trim()
+    .slice(0, searchChars)
+    .replace(/\p{Surrogate}$/u, "");
   const path = `/v1/history?${live.place}${choices[choice].filter}&limit=200${search && `&search=${encodeURIComponent(search)}`}`;
   // A search reads the whole history, so it is not repeated with every change.
   const { known, error, showOlder } = useHistory(

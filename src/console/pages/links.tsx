@@ -20,13 +20,23 @@ const signs = {
   stopped: "gone",
 } as const;
 
-function mayReadLinks({ session }: App): boolean {
-  return session.mayReadIn(linksNamespace);
+/** A grant with a prefix hides the other links, so an empty list proves nothing. */
+function mayReadAllLinks({ session }: App): boolean {
+  return (session.access?.grants ?? []).some(
+    ({ right, on, namespace, prefix }) =>
+      right === "read" &&
+      on === "services" &&
+      (namespace ?? linksNamespace) === linksNamespace &&
+      prefix === "",
+  );
 }
 
 /** Null while unknown, and for a token that cannot read them. */
 export function useLinkNames(app: App, everyMs = askEveryMs): readonly string[] | null {
-  const { response } = useAsked<Json<"services">>(mayReadLinks(app) ? servicesPath : null, { everyMs });
+  const { response } = useAsked<Json<"services">>(
+    app.session.mayReadIn(linksNamespace) ? servicesPath : null,
+    { everyMs },
+  );
   const links = response?.services.filter(
     ({ name, instances }) => !name.includes(":") && instances.total > 0,
   );
@@ -38,13 +48,13 @@ export function LinksPage({ app }: { readonly app: App }) {
   return (
     <>
       <h1>Links</h1>
-      {!mayReadLinks(app) && (
+      {!mayReadAllLinks(app) && (
         <p class="state">
-          The token {app.session.access?.name} may not read links. That needs the grant <code>read</code> on{" "}
-          <code>{linksNamespace}/services</code>.
+          The token {app.session.access?.name} may not read {names?.length ? "all links" : "links"}. That
+          needs the grant <code>read</code> on <code>{linksNamespace}/services</code>.
         </p>
       )}
-      {names?.length === 0 && (
+      {names?.length === 0 && mayReadAllLinks(app) && (
         <p class="quiet">
           This cluster has no <a href={writeRoute({ page: "manual", item: ["links"] })}>link</a> to another
           registry or region.
