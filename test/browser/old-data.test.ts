@@ -26,6 +26,8 @@ test("when the member dies, every page says so wherever it is scrolled to, until
     expect((await warningOf(page).boundingBox())!.y, name).toBeGreaterThanOrEqual(0);
     await expect.poll(() => page.title()).toMatch(/^Old data · /);
   }
+  const colours = `[".mark", ".bar"].map((one) => getComputedStyle(document.querySelector("main " + one)).filter)`;
+  expect(await tabs[0]!.page.evaluate(colours)).toEqual(["grayscale(1)", "grayscale(1)"]);
   const { page: ofCluster } = tabs.find(({ name }) => name === "cluster")!;
   await expectShown(ofCluster.getByText("Last known: n1 led"));
   expect(await ofCluster.getByRole("article").textContent()).toContain("Last heard–");
@@ -124,11 +126,14 @@ test("without a majority, a token that reads no service sees the true age, and n
   const page = await openPage(context, { mayFail: true });
   await page.goto(`${url}/#/cluster`);
   await logIn(page, token as string);
-  await expectShown(page.getByRole("button", { name: "Make leader" }).first());
+  await page.getByRole("button", { name: "Make leader" }).first().click();
   await cluster.member("n2").kill();
   await cluster.member("n3").kill();
   await expectShown(page.getByText(/n1 is cut off.* its data is [1-9]\d* s old/));
-  await expectShown(page.getByText(/Old data: this member's data is [1-9]\d* s old/));
+  await expectShown(page.getByRole("dialog").getByText("The cluster has no leader"));
+  expect(await page.getByText(/leads now|^Make n\d leader/).count()).toBe(0);
+  await page.getByRole("button", { name: "Close" }).click();
+  await expectShown(page.getByText(/Old data: this member's data is [1-9]\d* s old/).first());
   expect(await page.getByRole("button", { name: "Make leader" }).count()).toBe(0);
 
   // The member cannot tell a wrong token from one that it has not heard of yet.

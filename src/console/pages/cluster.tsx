@@ -68,9 +68,10 @@ export function ClusterPage({ app }: { readonly app: App }) {
           app={app}
           title="Leadership transfer"
           actions={[transferTo(next)]}
+          gone={cluster.leader === null ? "The cluster has no leader that could hand over." : undefined}
           onClose={() => setNext(null)}
         >
-          <p class="state quiet">{cluster.leader} leads now.</p>
+          {cluster.leader !== null && !isLost && <p class="state quiet">{cluster.leader} leads now.</p>}
         </ActionDialog>
       )}
     </>
