@@ -7,7 +7,7 @@ import { consoleHeader } from "../../src/base/lib/anonymous.ts";
 import type { ActionKind } from "../../src/console/actions/action.ts";
 import type { TestCluster } from "../support/clusters/cluster.ts";
 import { openPage } from "./browser.ts";
-import { logIn, startWithContent } from "./every-page.ts";
+import { startWithContent } from "./every-page.ts";
 
 /** A service, whose instances a1 and a2 have version v1, and run on a machine of the same name. */
 export class Subject {
@@ -308,9 +308,10 @@ async function stage(tab: Page, subject: Subject, one: Case): Promise<Scene> {
   for (const id of ["a1", "a2"]) await subject.register(id);
   await one.given?.(subject);
   const url = subject.cluster.member("n1").clientUrl;
+  const hasPage = tab.url().startsWith(url);
   await tab.goto(`${url}/#/${one.page}${one.page === "cluster" ? "" : `/default/${subject.name}`}`);
   // So that the page has all that was given.
-  await tab.reload();
+  if (hasPage) await tab.reload();
   const dialog = tab.getByRole("dialog");
   const submit = dialog.getByRole("button", { name: one.button, exact: true });
   return { ...one, subject, tab, dialog, submit, status: dialog.getByRole("status") };
@@ -326,27 +327,26 @@ function perform(scene: Scene, play: Play): Promise<void> {
   });
 }
 
-async function openLoggedIn(test: TestContext, url: string, secret: string): Promise<Page> {
+async function openLoggedIn(test: TestContext, secret: string): Promise<Page> {
   const tab = await openPage(test, { mayFail: true });
-  await tab.goto(url);
-  await logIn(tab, secret);
+  await tab.addInitScript(`sessionStorage.setItem("rollcall-token", "${secret}")`);
   return tab;
 }
 
 /** Calls `play` at the page of each case, one after the other. */
 export async function forEveryDialog(test: TestContext, size: number, play: Play): Promise<void> {
-  const { cluster, url, secret } = await startWithContent(size);
-  const tab = await openLoggedIn(test, url, secret);
+  const { cluster, secret } = await startWithContent(size);
+  const tab = await openLoggedIn(test, secret);
   for (const [name, one] of casesFor(size))
     await perform(await stage(tab, new Subject(cluster, name), one), play);
 }
 
 /** A tab for each case, so that one failure of the cluster serves all. `inAll` calls `play` in all tabs at once. */
 export async function openEveryCase(test: TestContext, size: number) {
-  const { cluster, url, secret } = await startWithContent(size);
+  const { cluster, secret } = await startWithContent(size);
   const scenes = await Promise.all(
     casesFor(size).map(async ([name, one]) =>
-      stage(await openLoggedIn(test, url, secret), new Subject(cluster, name), one),
+      stage(await openLoggedIn(test, secret), new Subject(cluster, name), one),
     ),
   );
   return { cluster, inAll: (play: Play) => Promise.all(scenes.map((scene) => perform(scene, play))) };
