@@ -118,12 +118,13 @@ async function replaceMerged(
     );
   const { status = present?.status, weight = present?.weight, tag: tags = present?.tags, reason } = options;
   const keepsField = status !== options.status || weight !== options.weight || tags !== options.tag;
-  const endsInMs = options.for ?? (keepsField ? present?.endsInMs : undefined);
+  const endsInMs =
+    options.for ?? (keepsField && options.status === undefined ? present?.endsInMs : undefined);
   return api.write<Json<"changedInstance">>("PUT", path, { status, weight, tags, reason, endsInMs });
 }
 
 const help = `
-A second override keeps the fields that it does not name, and with them the end of the first.
+A second override keeps the fields that it does not name, and with them the end of the first, unless it sets a status.
 An override survives restarts of the instance. Use it to take an instance out of service that would otherwise register again:
   ${rollcall} override pay/a1 --status down --reason "bad disk, ticket 4711"
   ${rollcall} override --host 10.0.0.7 --status down --reason "bad disk, ticket 4711"`;

@@ -72,7 +72,7 @@ function overriding(
       kept === ""
         ? meaning
         : `${meaning} Its override keeps ${kept}. The reason and the time below apply to that too.`,
-    keepsEnd: kept !== "",
+    keepsEnd: kept !== "" && field !== "status",
     right: "operate",
     replaces: overrideOf(instance),
     isInEffect: (input) => override?.[field] === valueIn(input) && override.reason === input.reason,

@@ -12,21 +12,21 @@ import type { Override } from "./model.ts";
 export type GivenOverride = NonNullable<SetOverride["override"]>;
 
 /**
- * The fields that are not given stay. If any stays, so does the end, unless a new one is given: a new weight must not end
- * a status that keeps the instance out. `now` is the cluster time.
+ * The fields that are not given stay. So does the end, unless a new end or a status is given: a new weight must not change
+ * how long an instance is out, and a status must not end with a trial of a weight. `now` is the cluster time.
  */
 export function mergedOverride(present: Override | null, given: GivenOverride, now: number): GivenOverride {
   const keepsField = (["weight", "tags", "status"] as const).some(
     (field) => given[field] === null && present?.[field] != null,
   );
   if (present === null || !keepsField) return given;
+  const endsAt = given.status === null ? present.endsAt : null;
   return {
     weight: given.weight ?? present.weight,
     tags: given.tags ?? present.tags,
     status: given.status ?? present.status,
     reason: given.reason,
-    endsInMs:
-      given.endsInMs ?? (present.endsAt === null ? null : Math.max(1, Math.ceil(present.endsAt - now))),
+    endsInMs: given.endsInMs ?? (endsAt === null ? null : Math.max(1, Math.ceil(endsAt - now))),
   };
 }
 

@@ -61,6 +61,13 @@ test("a drain that must outlast a restart is refused, with the cause", async () 
   expect(noted).toContain("Upgrade all members");
 });
 
+test("a status does not end with an earlier trial of a weight", async () => {
+  const { run, instance } = await olderMember();
+  await run("override web/a1 --weight 5 --reason trial --for 10m");
+  await run("override web/a1 --status down --reason disk");
+  expect(instance().override).toMatchObject({ status: "down", weight: 5, endsAt: null });
+});
+
 test("a second override keeps the status and the end of the first", async () => {
   const { run, instance } = await olderMember();
   await run("override web/a1 --status down --reason disk --for 1h");

@@ -31,6 +31,13 @@ describe.for([versionBefore("conditionalDecisions"), commandVersion])(
       });
     });
 
+    test("a status does not end with an earlier trial of a weight", async () => {
+      const { ask } = await start();
+      await ask("PATCH", `${path}/override`, { body: { weight: 5, reason: "trial", endsInMs: 9_000 } });
+      const { json } = await ask("PATCH", `${path}/override`, { body: { status: "down", reason: "disk" } });
+      expect(json.instance.override).toEqual({ weight: 5, status: "down", reason: "disk" });
+    });
+
     test.for([
       ["PATCH", "override", { body: { weight: 3, reason: "mine" } }],
       ["DELETE", "override", {}],

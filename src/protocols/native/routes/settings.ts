@@ -86,7 +86,7 @@ export const patchOverride: Endpoint = write({
   method: "PATCH",
   path: overridePath,
   summary:
-    "Override the weight, tags or status, and keep the other fields of the present override. If a field stays, so does the end of the override, unless the body has `endsInMs`.",
+    "Override the weight, tags or status, and keep the other fields of the present override. If a field stays, so does the end of the override, unless the body has `endsInMs` or `status`.",
   params: { service: serviceName, id: serviceName },
   query: { ifRevision: ifRevisionParameter },
   body: body(override),
