@@ -49,7 +49,7 @@ export async function viewFrom(
     if (status === 200 && Array.isArray(body.members)) {
       const release = (body as Cluster).members.find(({ id }) => id === body.member)?.version ?? "";
       if (unsupportedRelease.test(release)) {
-        const why = `it runs Rollcall ${release}, and this command needs 1.4.0 or later`;
+        const why = `it runs Rollcall ${release}, and this command needs 1.4.0 or later, so upgrade it to 1.4.0 first`;
         return { url, cluster: null, why, kind: "refused", status };
       }
       const view = { url, cluster: body as Cluster, staleMs: staleMsOf(response) };

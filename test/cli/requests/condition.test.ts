@@ -61,7 +61,9 @@ test.each(["status", "doctor", "check can-stop n1"])(
     const { status, noted } = await rollcall(...words.split(" "), "-s", url);
     expect([status, noted]).toEqual([
       1,
-      expect.stringContaining("it runs Rollcall 1.3.0, and this command needs 1.4.0"),
+      expect.stringContaining(
+        "it runs Rollcall 1.3.0, and this command needs 1.4.0 or later, so upgrade it to 1.4.0 first",
+      ),
     ]);
   },
 );
