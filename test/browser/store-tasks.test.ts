@@ -28,9 +28,13 @@ const closed = (page: Page) => page.getByRole("dialog").waitFor({ state: "detach
 const configurationAt = (namespace: string, dataId: string): string =>
   `/v1/configurations/DEFAULT_GROUP/${encodeURIComponent(dataId)}?namespace=${namespace}`;
 
+/** A few at a time, because a member on a busy machine refuses hundreds at once. */
 async function putAll(store: KeyStoreName, keys: readonly string[]): Promise<void> {
-  const puts = await Promise.all(keys.map((key) => send("PUT", keyPath(store, key), { value: "" })));
-  expect(puts.filter(({ status }) => status !== 200)).toEqual([]);
+  for (let from = 0; from < keys.length; from += 5) {
+    const some = keys.slice(from, from + 5);
+    const puts = await Promise.all(some.map((key) => send("PUT", keyPath(store, key), { value: "" })));
+    expect(puts.filter(({ status }) => status !== 200)).toEqual([]);
+  }
 }
 
 async function bytesOf(key: string): Promise<Buffer> {
