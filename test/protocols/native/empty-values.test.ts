@@ -21,6 +21,7 @@ const mayBeEmpty = {
   "registerInstance checks": isValue,
   "patchInstance tags": isValue,
   "putOverride tags": isValue,
+  "patchOverride tags": isValue,
   "putKey value": isValue,
   "putKey valueBase64": isValue,
   "putConfiguration encryptedDataKey": isValue,

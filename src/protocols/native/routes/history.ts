@@ -75,8 +75,8 @@ export const listRecentEvents: Endpoint = read({
   query: {
     namespace: namespaceParameter,
     prefix: text(serviceNameChars, 0).default("").describe("Only services with this prefix."),
-    search: text(searchChars, 0)
-      .default("")
+    search: text(searchChars)
+      .optional()
       .describe(
         "Only events that have all these words, in any case, in their line in the console: `SERVICE/ID`, what happened, why, and by whom.",
       ),
@@ -89,7 +89,14 @@ export const listRecentEvents: Endpoint = read({
   responses: [{ status: 200, description: "One page, newest first.", schema: schemas.recentEvents }],
   handle: async ({ caller, query }) => {
     const { view } = caller;
-    const { namespace = caller.namespace, prefix, search, type: types = historyTypes, limit, cursor } = query;
+    const {
+      namespace = caller.namespace,
+      prefix,
+      search = "",
+      type: types = historyTypes,
+      limit,
+      cursor,
+    } = query;
     // Events that come during the reading are left out: the services that have been read would lack theirs.
     const beforeRevision = revisionIn(cursor) ?? view.revision + 1;
     const wanted = { namespace, prefix, search, types, beforeRevision, limit: limit + 1 };
