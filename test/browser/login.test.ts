@@ -248,6 +248,11 @@ test("an administrator ends the logins of a person, whose open page offers to si
   admin.once("dialog", (question) => void question.dismiss());
   await click(admin, "End all logins of ada@example.com");
   admin.on("dialog", (question) => void question.accept());
+  // If the page noticed that `useToken` has changed its rights, it would leave the list before the click.
+  const headers = { authorization: `Bearer ${cluster.token}` };
+  await admin.route("**/v1/whoami", (route) =>
+    route.continue({ headers: { ...route.request().headers(), ...headers } }),
+  );
   const useToken = (token: string) => admin.evaluate(`sessionStorage.setItem("rollcall-token", "${token}")`);
   const endJob = admin.getByRole("button", { name: `End all logins of corp:${job}` });
   // The list stays as it is, and so gets out of date.
