@@ -1,5 +1,7 @@
 /** What operators set: mass-expiry protection and the traffic split of a service, and overrides of an instance. */
 
+import type { z } from "zod";
+import type { GivenOverride } from "../../../state/registry/partial-changes.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyInPath, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
@@ -54,6 +56,18 @@ export const putSettings: Endpoint = write({
   },
 });
 
+const overridden = {
+  status: 200,
+  description: "The instance with the override.",
+  schema: schemas.changedInstance,
+  isTagged: true,
+} as const;
+
+function overrideIn(given: z.output<typeof override>): GivenOverride {
+  const { weight = null, tags = null, status = null, reason, endsInMs = null } = given;
+  return { weight, tags, status, reason, endsInMs };
+}
+
 export const putOverride: Endpoint = write({
   id: "putOverride",
   policy: policies.operateService,
@@ -63,19 +77,14 @@ export const putOverride: Endpoint = write({
     "Override the weight, tags or status that the client declares. The override stays when the client registers again.",
   params: { service: serviceName, id: serviceName },
   body: body(override),
-  responses: [
-    {
-      status: 200,
-      description: "The instance with the override.",
-      schema: schemas.changedInstance,
-      isTagged: true,
-    },
-  ],
+  responses: [overridden],
   errors: ["not_registered", "storage_full"],
   handle: async (call) => {
-    const { weight = null, tags = null, status = null, reason, endsInMs = null } = call.body;
-    const override = { weight, tags, status, reason, endsInMs };
-    const result = await call.write({ kind: "setOverride", ...keyInPath(call), override });
+    const result = await call.write({
+      kind: "setOverride",
+      ...keyInPath(call),
+      override: overrideIn(call.body),
+    });
     return json(200, changedJson(result, call), tagOf(result));
   },
 });
@@ -90,23 +99,15 @@ export const patchOverride: Endpoint = write({
   params: { service: serviceName, id: serviceName },
   query: { ifRevision: ifRevisionParameter },
   body: body(override),
-  responses: [
-    {
-      status: 200,
-      description: "The instance with the override.",
-      schema: schemas.changedInstance,
-      isTagged: true,
-    },
-  ],
+  responses: [overridden],
   errors: ["not_registered", "precondition_failed", "storage_full"],
   handle: async (call) => {
-    const { weight = null, tags = null, status = null, reason, endsInMs = null } = call.body;
     const { ifRevision } = call.query;
     const result = await call.write(
       await overrideForAll(call.caller, {
         kind: "setOverride",
         ...keyInPath(call),
-        override: { weight, tags, status, reason, endsInMs },
+        override: overrideIn(call.body),
         keepsRest: true,
         ...(ifRevision !== undefined && { ifRevision }),
       }),
