@@ -25,7 +25,8 @@ export interface GivenOptions {
 export async function serveMember(given: GivenOptions): Promise<void> {
   // Files that this process creates are readable by its user only.
   process.umask(0o077);
-  const [path, read] = [given.configPath, (): Config => configOf(given)];
+  const path = given.configPath;
+  const read = (): Config => configOf(given);
   const config = read();
   const logger = createLogger({
     level: config.logLevel,

@@ -1,4 +1,4 @@
-/** Deletes the keys of a folder that the user was told of, as `rollcall keys delete --prefix` does. */
+/** Deletes the keys of a folder that were announced to the user, as `rollcall keys delete --prefix` does. */
 
 import { deletionBatches, type KeyStoreName } from "../../api/key-stores.ts";
 import type { Json, ListedKey } from "../../api/types.ts";
@@ -26,24 +26,27 @@ export async function keysIn({ store, prefix, left }: Folder): Promise<readonly 
 }
 
 /** The keys of `now` that are new, or have changed. */
-export function untoldOf(now: readonly ListedKey[], told: readonly ListedKey[]): readonly ListedKey[] {
-  const revisions = new Map(told.map(({ key, revision }) => [key, revision]));
+export function changedSince(
+  now: readonly ListedKey[],
+  announced: readonly ListedKey[],
+): readonly ListedKey[] {
+  const revisions = new Map(announced.map(({ key, revision }) => [key, revision]));
   return now.filter(({ key, revision }) => revisions.get(key) !== revision);
 }
 
 /**
- * Deletes those of `told` that have not changed, and resolves with the keys that the folder has afterwards. A key that is
+ * Deletes those of `announced` that have not changed, and resolves with the keys that the folder has afterwards. A key that is
  * gone counts as deleted, so this can be repeated after a lost response.
  */
-export async function deleteAsTold(
+export async function deleteAnnounced(
   folder: Folder,
-  told: readonly ListedKey[],
+  announced: readonly ListedKey[],
   onProgress: (remaining: number) => void,
 ): Promise<readonly ListedKey[]> {
-  for (let wanted = told; ;) {
+  for (let wanted = announced; ;) {
     const refused = await deleteUntilRefused(folder, wanted, onProgress);
     const now = await keysIn(folder);
-    const remaining = deletable(folder.store, now, told);
+    const remaining = deletable(folder.store, now, announced);
     if (remaining.length === 0 || folder.left.aborted) return now;
     // The list does not explain the refusal. An ACL may hide the children of a node.
     if (refused !== null && remaining.length >= wanted.length) throw refused;
@@ -76,10 +79,10 @@ async function deleteUntilRefused(
 function deletable(
   store: KeyStoreName,
   now: readonly ListedKey[],
-  told: readonly ListedKey[],
+  announced: readonly ListedKey[],
 ): readonly ListedKey[] {
   const staying = new Set<string>();
-  for (const { key } of untoldOf(now, told)) {
+  for (const { key } of changedSince(now, announced)) {
     staying.add(key);
     if (store === "zookeeper") for (const { index } of key.matchAll(/\//g)) staying.add(key.slice(0, index));
   }

@@ -7,10 +7,10 @@ import type { ListedKey } from "../../api/types.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { FormDialog, useRequests } from "../components/form-dialog.tsx";
 import { ConflictNotice } from "./conflict.tsx";
-import { deleteAsTold, keysIn, untoldOf } from "./folder-deletion.ts";
+import { deleteAnnounced, keysIn, changedSince } from "./folder-deletion.ts";
 import { SomeNames } from "./some-names.tsx";
 
-interface Told {
+interface Announced {
   readonly keys: readonly ListedKey[];
   /** The keys that a deletion has left, because they were new or had changed. */
   readonly spared: readonly ListedKey[];
@@ -27,23 +27,23 @@ export function DeleteFolderDialog(props: {
   const requests = useRequests();
   const [leaving] = useState(() => new AbortController());
   const folder = { store, prefix, left: leaving.signal };
-  const [told, setTold] = useState<Told | null>(null);
+  const [announced, setAnnounced] = useState<Announced | null>(null);
   /** While a deletion is under way, or after it has failed. */
   const [remaining, setRemaining] = useState<number | null>(null);
   useEffect(() => {
-    requests.run(async () => setTold({ keys: await keysIn(folder), spared: [] }));
+    requests.run(async () => setAnnounced({ keys: await keysIn(folder), spared: [] }));
     return () => leaving.abort();
   }, []);
-  const names = useMemo(() => told?.keys.map(({ key }) => key) ?? [], [told]);
-  const leased = useMemo(() => told?.keys.filter(({ hasLease }) => hasLease).length ?? 0, [told]);
+  const names = useMemo(() => announced?.keys.map(({ key }) => key) ?? [], [announced]);
+  const leased = useMemo(() => announced?.keys.filter(({ hasLease }) => hasLease).length ?? 0, [announced]);
   const dialog = { title: `Delete the folder ${prefix}`, requests, onClose };
-  if (told === null) return <FormDialog {...dialog} />;
+  if (announced === null) return <FormDialog {...dialog} />;
 
   const count = counted(names.length, "key");
   const remove = async (): Promise<string> => {
     if (!confirm(`Delete ${count} in ${prefix}? This cannot be undone.`)) return "";
-    const keys = await deleteAsTold(folder, told.keys, setRemaining);
-    setTold({ keys, spared: untoldOf(keys, told.keys) });
+    const keys = await deleteAnnounced(folder, announced.keys, setRemaining);
+    setAnnounced({ keys, spared: changedSince(keys, announced.keys) });
     setRemaining(null);
     return keys.length === 0 ? "The folder is deleted." : "";
   };
@@ -58,15 +58,15 @@ export function DeleteFolderDialog(props: {
         {leased > 0 && ` · ${leased} held by a client's lease or session`}
       </p>
       {names.length > 0 && children}
-      {told.spared.length > 0 && (
+      {announced.spared.length > 0 && (
         <>
-          <ConflictNotice about={told}>
+          <ConflictNotice about={announced}>
             <strong>
-              Somebody else has written {counted(told.spared.length, "key")} since the folder was listed.
+              Somebody else has written {counted(announced.spared.length, "key")} since the folder was listed.
             </strong>{" "}
             Only the unchanged keys were deleted. The list shows what is left.
           </ConflictNotice>
-          <SomeNames title="New or changed" names={told.spared.map(({ key }) => key)} />
+          <SomeNames title="New or changed" names={announced.spared.map(({ key }) => key)} />
         </>
       )}
       <SomeNames title="To be deleted" names={names} />

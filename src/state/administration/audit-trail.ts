@@ -117,7 +117,8 @@ export class AuditTrail {
 
   /** The newest first. */
   select(query: AuditQuery): readonly AuditEntry[] {
-    const [found, hasWords] = [[] as AuditEntry[], auditSearch(query.search ?? "")];
+    const hasWords = auditSearch(query.search ?? "");
+    const found: AuditEntry[] = [];
     for (const queue of this.#pools.values().flatMap(({ byToken }) => byToken.values()))
       for (const { entry } of queue.values()) if (matches(entry, query) && hasWords(entry)) found.push(entry);
     return found.sort((left, right) => right.sequence - left.sequence).slice(0, query.limit);
