@@ -9,13 +9,21 @@ test("when the whole fleet goes silent, the console marks the held instances and
   const page = await openPage(context);
   const cluster = getCluster();
   const member = cluster.member("n1");
-  const keys = Array.from({ length: 12 }, (_, i) => ({ service: `s${i % 4}`, id: `i${i}` }));
-  // Only providers that have renewed count as fallen silent. In one request, so that no lease runs out before that.
-  const operations = [
-    ...keys.map((key, i) => ({ op: "register", ...key, host: `127.0.1.${i + 1}`, port: 80, ttlMs: 3_000 })),
-    ...keys.map((key) => ({ op: "renew", ...key })),
-  ];
-  expect((await cluster.request(member, "POST", "/v1/batch", { operations })).status).toBe(200);
+  // Providers of only one member would prove nothing, if that member has just been down for lack of a leader.
+  const registered = cluster.members.map((one, m) => {
+    const keys = [0, 1, 2, 3].map((s) => ({
+      service: `s${s}`,
+      id: `i${m}`,
+      host: `127.0.${m + 1}.${s + 1}`,
+    }));
+    // Only providers that have renewed count as fallen silent. In one request, so that no lease runs out before that.
+    const operations = [
+      ...keys.map((key) => ({ op: "register", ...key, port: 80, ttlMs: 3_000 })),
+      ...keys.map(({ service, id }) => ({ op: "renew", service, id })),
+    ];
+    return cluster.request(one, "POST", "/v1/batch", { operations });
+  });
+  for (const { status } of await Promise.all(registered)) expect(status).toBe(200);
   await page.goto(member.clientUrl);
   await expectShown(page.getByText(/Expiry is held in the namespace default, .* 12 overdue instances/));
   await expectShown(page.getByRole("heading", { name: "4 of 4 services need attention" }));

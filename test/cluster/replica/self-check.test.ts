@@ -1,7 +1,7 @@
 // When a member judges that it cannot serve, and that another one is better off.
 
 import { expect, test } from "vitest";
-import { aKey, register } from "../../support/values/commands.ts";
+import { aKey, deregister, register } from "../../support/values/commands.ts";
 import { seededRandom } from "../../support/random.ts";
 import { VirtualCluster } from "../../support/clusters/virtual-cluster.ts";
 
@@ -109,6 +109,22 @@ test("the leader holds the leases of a member that cannot forward renewals", () 
   cluster.canDial = (to, from) => to !== leader || from !== follower;
   cluster.time.runFor(15_000);
   expect(cluster.replica(leader).registry.instance(aKey("b"))).not.toBe(null);
+});
+
+test("a new leader does not count itself as failed for the time in which it had no leader", () => {
+  const { cluster, leader, follower, other, member } = aCluster();
+  // With a lease, the cluster time would stand still for some seconds after the election.
+  cluster.mustSubmit(leader, deregister("a"));
+  cluster.time.runFor(500);
+  for (const id of [leader, other]) cluster.crash(id);
+  cluster.time.runFor(6_000);
+  for (const id of [leader, other]) cluster.start(id);
+  expect(cluster.waitForLeader()).toBe(follower);
+  cluster.time.runUntil(() => member.downReason() === null, 1_000, "the leader is up");
+  cluster.time.runFor(100);
+  cluster.mustSubmit(follower, register("b", { ttlMs: 10_000 }));
+  cluster.time.runFor(15_000);
+  expect(member.registry.instance(aKey("b"))).toBe(null);
 });
 
 test("a member has a peer for its clients until all others are down or stopping", () => {

@@ -25,7 +25,8 @@ async function startEarlier(context: TestContext) {
     run(member, program, { ...tokens, "consul-listen": consul[i]! });
   await cluster.ready();
   const ask = async <Body>(method: string, path: string, body?: object): Promise<Body> => {
-    const response = await cluster.request<Body>(cluster.member("n1"), method, path, body);
+    // A follower may count as failed just after a long election, and that would explain the silence of its providers.
+    const response = await cluster.request<Body>(cluster.member(await cluster.leader()), method, path, body);
     expect(response.status, JSON.stringify(response.body)).toBeLessThan(300);
     return response.body;
   };

@@ -144,10 +144,12 @@ export class Health {
   /** The members at which renewals may get lost. */
   get troubledMembers(): readonly NodeId[] {
     const isTroubled = (id: NodeId): boolean => {
-      if (id === this.#options.self.id && this.downReason !== null) return true;
       const report = this.latestReportOf(id);
-      if (report === null) return id !== this.#options.self.id;
-      return hasEffect(this.#conditionIn(report), "losesRenewals");
+      const condition = report === null ? [] : this.#conditionIn(report);
+      if (id !== this.#options.self.id) return report === null || hasEffect(condition, "losesRenewals");
+      // A new leader's last report may be from before its election, when it was down for lack of a leader.
+      const others = condition.filter((state) => state !== "down");
+      return this.downReason !== null || hasEffect(others, "losesRenewals");
     };
     return this.#driver.core.membership.members.map(({ id }) => id).filter(isTroubled);
   }
