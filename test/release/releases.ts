@@ -17,8 +17,8 @@ export const releases = commits;
 export type ReleaseName = keyof typeof releases;
 export const releaseNames = Object.keys(releases) as readonly ReleaseName[];
 
-/** The only release from which a rolling upgrade starts. */
-export const previousRelease = releaseNames.at(-1)!;
+/** The only release from which a rolling upgrade starts. It moves when the work on the next release begins. */
+export const previousRelease: ReleaseName = "1.4.0";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 

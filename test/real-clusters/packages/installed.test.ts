@@ -481,7 +481,7 @@ test("a release has its version everywhere, is tagged with what has changed, and
   expect(message).toMatch(/^Rollcall 9\.8\.7\n\n- \w+/);
   const tested: unknown = JSON.parse(readFileSync(join(clone, "test/release/releases.json"), "utf8"));
   const commit = (await run("git", ["rev-parse", `v${version}^{commit}`], clone)).trim();
-  expect(tested, "the upgrade tests run it from now on").toEqual({ ...releases, [version]: commit });
+  expect(tested, "the tests open its data from now on").toEqual({ ...releases, [version]: commit });
   expect(await run("git", ["status", "--porcelain"], clone)).toBe("");
   await expect(run("./scripts/release", [version], clone)).rejects.toMatchObject({
     stderr: `release: there is a tag v${version} already.\n`,
