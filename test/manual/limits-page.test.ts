@@ -2,7 +2,6 @@
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { flagOf, optionNames, options } from "../../src/base/config/options.ts";
 import { sendersMax } from "../../src/cluster/replica/writes/received-batches.ts";
 import { readLimits } from "../../src/protocols/common/read-budget.ts";
 import { keptMs as changedNamesMs } from "../../src/protocols/etcd/changed-names.ts";
@@ -276,7 +275,8 @@ const introduction = `# Limits
 
 A request that exceeds a limit is rejected with an error that names it. The limits hold for all protocols, but a TTL
 that Eureka, Nacos or a Consul session asks for is shortened to the longest TTL without an error. A protocol's
-own page lists any further limits, and [Performance](performance.md) has the measured capacity of a member.`;
+own page lists any further limits. [Options](options.md#limits-and-sizes) has the limits that you can change, and
+[Performance](performance.md) the measured capacity of a member.`;
 
 const memoryAfterRemovals = `## Memory after removals
 
@@ -290,24 +290,16 @@ A member does not return to the size that it had at its start, even if everythin
 | The record of clients | ${size(clientLimits.bytes)} | newer clients replace them, or the member restarts |
 
 Together they fit into the smallest heap that [Sizing](sizing.md#memory) recommends. Node collects garbage late while
-it has room, so the process can be several times as large as its data. For example, let ever new services, nodes, leases and
-sessions come and go at full speed. With a heap limit of 4 GiB, an almost empty member then levels off at about 200 MiB of
-heap in use, and up to 900 MiB in all. Half a minute after that load, it has about 150 MiB and 400 MiB.
-\`rollcall_memory_used_bytes\` shows the memory that counts towards the member's limit.`;
+it has room, so the process can be several times as large as its data: with a heap of 4 GiB, up to 900 MiB for an almost empty
+member under load. \`rollcall_memory_used_bytes\` shows the memory that counts towards the member's limit.`;
 
 test("src/manual/limits.md has the limits that the code enforces", async () => {
-  const adjustable = optionNames.filter((name) => name.endsWith("Max"));
   const page = [
     introduction,
     ...Object.entries(sections).map(
       ([title, rows]) => `## ${title}\n\n${table("| | Limit |", Object.entries(rows))}`,
     ),
     memoryAfterRemovals,
-    "## Adjustable limits\n\nThese [options](options.md) apply to each member. For the two rate limits, 0 means no limit. The other three\nlimits cannot be turned off.",
-    table(
-      "| Option | Default |",
-      adjustable.map((name) => [`\`--${flagOf(name)}\``, options[name].shownDefault]),
-    ),
   ];
   await expect(`${page.join("\n\n")}\n`).toMatchFileSnapshot("../../src/manual/limits.md");
 });
