@@ -122,14 +122,18 @@ async function removeCopies(
   let removed = 0;
   const flows = wiring.markedFlows(isIncluded);
   const sides = wiring.sides.filter((side) => flows.some(({ target }) => target === side));
-  await whenListed(sides, signal, async () => {
+  try {
+    // Only one list: a side that is still followed would read Consul's whole catalog again and again meanwhile.
+    await whenListed(sides, signal, async () => {});
     const hasCopies = ({ listing }: (typeof sides)[number]): boolean =>
       [...(listing.entries?.values() ?? [])].some(({ owner }) => owner === "this link");
-    if (onlyIfListed && !sides.some(hasCopies)) return;
+    if (onlyIfListed && !sides.some(hasCopies)) return 0;
     for (const flow of flows)
       removed += await flow.removeCopies(signal).catch((error: unknown) => {
         throw new LinkError(`Not all copies were removed: ${reasonOf(error)}`);
       });
-  }).finally(() => wiring.close());
-  return removed;
+    return removed;
+  } finally {
+    wiring.close();
+  }
 }

@@ -1,6 +1,10 @@
 /** What Consul's and Eureka's consumers read from copies, and what the link asks of the old registry for that. */
 
 import { expect, test } from "vitest";
+import { removeCopiesOf } from "../../src/links/operations.ts";
+import { defaultSettings } from "../../src/links/settings.ts";
+import { consulNodeOf } from "../../src/links/sides/consul.ts";
+import { foreignMarks } from "../../src/links/instances.ts";
 import { serveConsul } from "../protocols/consul/serve-consul.ts";
 import { countRequests } from "./counting-proxy.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
@@ -90,6 +94,23 @@ test("a Eureka link reads the whole list once, and then only the changes", async
   await stop();
   await expect.poll(() => listed(context, "web")).toHaveLength(1);
   expect(requests.filter((path) => path === "/eureka/apps")).toHaveLength(1);
+});
+
+test("the removal of copies does not read the catalog again after its own changes", async () => {
+  const [home, old] = await Promise.all([serveConsul(), serveConsul()]);
+  const [mark, copies] = ["gone@earlier", 300];
+  const node = { Node: consulNodeOf(mark), Address: "10.0.0.1" };
+  for (let i = 0; i < copies; i += 1) {
+    const Service = { Service: "web", ID: `a${i}`, Port: i, Meta: foreignMarks(mark, "digest") };
+    await old.put("/catalog/register", { ...node, Service });
+  }
+  const { at, requests } = await countRequests(`127.0.0.1:${old.port}`);
+  const settings = { ...defaultSettings, url: `consul://${at}` };
+  const record = { settings, mark: "old@now", keysDirection: "in", hasExported: false } as const;
+  const { signal } = new AbortController();
+  expect(await removeCopiesOf(linkContext(home.url, "old"), record, mark, signal)).toBe(copies);
+  // The last reads of the list may overlap the first removals.
+  expect(new Set(requests.slice(50 - copies))).toEqual(new Set(["/v1/catalog/deregister"]));
 });
 
 test.for([
