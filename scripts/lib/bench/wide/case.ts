@@ -4,8 +4,14 @@ export type Ports = Readonly<
   Record<"http" | "consul" | "etcd" | "zookeeper" | "nacos" | "nacosGrpc" | "xds" | "dns", number>
 >;
 
-/** In the order in which they run. A `removal` takes away what the others need, so it runs only once. */
-export const kinds = ["read", "write", "removal"] as const;
+/**
+ * In the order in which they run. The last two run only once: a `process` needs a link or an agent, which takes long, and a
+ * `removal` takes away what the others need.
+ */
+export const kinds = ["read", "write", "process", "removal"] as const;
+
+/** A link or an agent has no response. Each instance or key that it handles counts as this many bytes. */
+export const entryBytes = 1_000;
 
 export interface Case {
   readonly name: string;
@@ -16,4 +22,6 @@ export interface Case {
   readonly prepare?: () => Promise<unknown>;
   /** Resolves with the bytes of the response. Rejects if the request was refused, because that measures nothing. */
   readonly run: () => Promise<number>;
+  /** Ends what `prepare` or `run` has started, also after a failure. It is not measured. */
+  readonly finish?: () => Promise<unknown>;
 }

@@ -1,10 +1,11 @@
-// Every command of `rollcall` that asks a member and ends by itself. They run in this process, to save the start of Node.
+// Every command of `rollcall` that asks a member and ends by itself. Those of links are in link-cases.ts.
 
 import { rmSync, statSync, writeFileSync } from "node:fs";
-import { run } from "../../../../src/cli/program.ts";
 import { examples, exceptions, furnishing } from "../../../../test/cli/rules-examples.ts";
 import type { Case, Ports } from "./case.ts";
 import { zip } from "./http-cases.ts";
+import { linkCommands } from "./link-cases.ts";
+import { runHere } from "./run-here.ts";
 import { service } from "./shapes.ts";
 
 /** The examples name small things. These name the large ones. */
@@ -29,7 +30,7 @@ const mayFail = /^(?:doctor|drain)/;
 
 export function commandCases({ http }: Ports, folder: string): Case[] {
   const rollcall = (line: string) => runHere(line, `http://127.0.0.1:${http}`, folder);
-  const leftOut = Object.keys({ ...exceptions.ends, ...exceptions.needsMember });
+  const leftOut = [...Object.keys({ ...exceptions.ends, ...exceptions.needsMember }), ...linkCommands];
   const lines = Object.entries(examples)
     .flatMap(([command, all]) => all.map((one) => `${command} ${one.replaceAll("@", "")}`))
     .filter((line) => !leftOut.some((start) => line.startsWith(start)));
@@ -70,27 +71,4 @@ const preparation = [
 
 function subjectOf(line: string): string {
   return /^(?:keys|configurations|tokens|quotas)/.exec(line)?.[0] ?? "instances";
-}
-
-async function runHere(line: string, server: string, folder: string) {
-  let output = "";
-  const keep = (text: string | Uint8Array, ...more: readonly unknown[]): boolean => {
-    output += String(text);
-    (more.find((one) => typeof one === "function") as (() => void) | undefined)?.();
-    return true;
-  };
-  const streams = [process.stdout, process.stderr];
-  const before = process.cwd();
-  process.chdir(folder);
-  process.env["ROLLCALL_SERVER"] = server;
-  process.env["ROLLCALL_TIMEOUT"] = "1m";
-  for (const stream of streams) stream.write = keep;
-  try {
-    const more = line.startsWith("drain") ? ["--wait", "0", "--until", "undrain"] : [];
-    return { status: await run([...line.trim().split(" "), ...more]), output };
-  } finally {
-    process.chdir(before);
-    // The streams inherit their own method.
-    for (const stream of streams) Reflect.deleteProperty(stream, "write");
-  }
 }

@@ -36,6 +36,10 @@ export interface LargeMember {
   readonly teamPorts: Ports;
   /** An empty folder. */
   readonly folder: string;
+  /** The size of its shape. */
+  readonly count: number;
+  /** Takes what must end with the member. */
+  readonly endings: AsyncDisposableStack;
   readonly turnsSince: () => Promise<Turns>;
 }
 
@@ -86,7 +90,8 @@ export async function withMember(
       await sleep(1_000);
       busyMs = (await turnsSince()).totalMs;
     }
-    await work({ ports, teamPorts, folder: mkdtempSync(join(root, "work-")), turnsSince });
+    await using endings = new AsyncDisposableStack();
+    await work({ ports, teamPorts, folder: mkdtempSync(join(root, "work-")), count, endings, turnsSince });
   } finally {
     for (const server of servers) server.close();
     await endMembers([member]).finally(() => rmSync(root, { recursive: true, force: true }));

@@ -14,8 +14,8 @@ const notMeasured: readonly RegExp[] = [
   // They need a second member. `install-delay` measures the state that a new one gets.
   /^native (?:POST|DELETE) \/v1\/cluster\/(?:members|leader)/,
   /^rollcall members (?:add|remove|replace)|^etcd .*MoveLeader/,
-  // They need a running link, which `links` measures.
-  /^rollcall links (?!list)/,
+  // A link watches every znode. A session may watch 100,000 paths, and the large member has more.
+  /^rollcall links run --dry-run, zookeeper/,
 ];
 
 export function isMeasured(name: string): boolean {

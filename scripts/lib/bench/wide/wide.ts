@@ -3,11 +3,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { reportLimit } from "../verdict.ts";
+import { agentCases } from "./agent-cases.ts";
 import { kinds, type Case, type Ports } from "./case.ts";
 import { commandCases } from "./command-cases.ts";
 import { grpcCases } from "./grpc-cases.ts";
 import { httpCases, send } from "./http-cases.ts";
 import { withMember, type LargeMember, type Turns } from "./large-member.ts";
+import { linkCases } from "./link-cases.ts";
 import { isMeasured } from "./not-measured.ts";
 import { service, shapes } from "./shapes.ts";
 import { socketCases } from "./socket-cases.ts";
@@ -41,13 +43,20 @@ export async function wide(options: Options): Promise<void> {
   const shape = shapes.find(({ name }) => name.startsWith(wanted));
   if (shape === undefined)
     throw new Error(`${wanted} is not one of ${shapes.map(({ name }) => name).join(", ")}`);
-  const chosen = async ({ folder }: LargeMember, ports: Ports): Promise<readonly Case[]> =>
-    [...(await httpCases(ports)), ...grpcCases(ports), ...socketCases(ports), ...commandCases(ports, folder)]
+  const chosen = async (member: LargeMember, ports: Ports): Promise<readonly Case[]> =>
+    [
+      ...(await httpCases(ports)),
+      ...grpcCases(ports),
+      ...socketCases(ports),
+      ...commandCases(ports, member.folder),
+      ...(await agentCases(member)),
+      ...linkCases(member),
+    ]
       .filter(({ name }) => new RegExp(requests).test(name) && isMeasured(name))
       .toSorted((left, right) => rankOf(left) - rankOf(right));
   const refused = new Map<string, string>();
   const alone = (one: Case, member: LargeMember): Promise<Cost | null> =>
-    cheapest(one, member, one.kind === "removal" ? 1 : Number(rounds)).catch((error: Error) => {
+    cheapest(one, member, ["read", "write"].includes(one.kind) ? Number(rounds) : 1).catch((error: Error) => {
       refused.set(one.name, error.message.replaceAll(/\s+/g, " ").slice(0, 200));
       return null;
     });
@@ -103,7 +112,17 @@ async function together(one: Case, member: LargeMember, clients: number): Promis
 
 let changes = 0;
 
-async function measure({ prepare, run }: Case, { ports, turnsSince }: LargeMember): Promise<Cost> {
+async function measure(one: Case, member: LargeMember): Promise<Cost> {
+  const cost = await costOf(one, member).catch(async (error: unknown) => {
+    // The first failure says more.
+    await one.finish?.().catch(() => {});
+    throw error;
+  });
+  await one.finish?.();
+  return cost;
+}
+
+async function costOf({ prepare, run }: Case, { ports, turnsSince }: LargeMember): Promise<Cost> {
   await prepare?.();
   // In a living fleet something has always changed, so no response comes whole from a cache.
   changes += 1;
