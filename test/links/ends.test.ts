@@ -172,3 +172,20 @@ test("a link whose URL has become this cluster is removed only with --here-only 
   await expect(removeLink(context, record, { isHereOnly: false, signal })).rejects.toThrow("--here-only");
   expect(await removeLink(context, record, { isHereOnly: true, signal })).toBe(1);
 });
+
+test("a link says so if it may not watch all znodes", async () => {
+  const [home, old] = await Promise.all([serveKeys("zookeeper"), serveKeys("zookeeper")]);
+  // "No node" becomes the error for a watch beyond the limit, which would take 100,000 znodes.
+  const full = await relayTo(old.at, (chunk) =>
+    Buffer.from(chunk.toString("latin1").replaceAll("\xff\xff\xff\x9b", "\xff\xff\xff\x83"), "latin1"),
+  );
+  const context = linkContext(home.url, "old");
+  startLink(context, {
+    url: `zookeeper://${full.at}`,
+    gateway: `zookeeper://${home.at}`,
+    prefixes: ["/dubbo"],
+  });
+  await expect
+    .poll(async () => JSON.stringify(await statusOf(context)))
+    .toContain("/dubbo cannot be read: there are more znodes than one connection may watch");
+});

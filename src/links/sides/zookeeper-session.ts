@@ -31,6 +31,7 @@ export const errors = {
   badVersion: -103,
   nodeExists: -110,
   notEmpty: -111,
+  quotaExceeded: -125,
 } as const;
 
 export interface Response {

@@ -64,6 +64,12 @@ const aclChecks = { everyMs: 3_000, nodes: 50 };
 /** A server ends the connection at a request of 1 MiB, unless `jute.maxbuffer` was raised. The rest is for the headers. */
 const nodeBytesMax = 1024 * 1024 - 64;
 
+const whyUnread: Readonly<Record<number, string>> = {
+  [errors.noAuth]: "access is denied. Give credentials, or leave it out with --prefix",
+  [errors.quotaExceeded]:
+    "there are more znodes than one connection may watch. Name fewer with --prefix and --keys",
+};
+
 export class ZooKeeperSide implements KeySide {
   readonly name: string;
   readonly isHome: boolean;
@@ -242,11 +248,7 @@ export class ZooKeeperSide implements KeySide {
         missing = { data: null, stat: null, isProtected: true, children: [], warning: undefined };
         return null;
       }
-      const hint =
-        error === errors.noAuth
-          ? "access is denied. Give credentials, or leave it out with --prefix"
-          : `error ${error}`;
-      throw new Error(`${path} cannot be read: ${hint}`);
+      throw new Error(`${path} cannot be read: ${whyUnread[error] ?? `error ${error}`}`);
     };
     // Only this watch fires when a missing node is created.
     if (isRoot && (await ask("exists")) === null) return missing;
