@@ -117,6 +117,9 @@ const earlyOnlyThere = [
   /\/web\S*: another service (?:de)?registers/,
   /^health\/.*registers unchanged/,
   /^session\/info.*another session/,
+  // Consul has one index for the checks of all nodes.
+  /^health\/node\/far: (?:its|the service|another service)/,
+  /^health\/state\/critical: (?:the service gets a tag|the service deregisters|its node gets a check)/,
 ];
 
 function isRight(subject: string, theirs: Outcome, ours: Outcome): boolean {
