@@ -278,6 +278,30 @@ test("a batch replaces all instances that the client had in the service", async 
   expect(await listed()).toEqual([2, 3]);
 });
 
+test.for([
+  [20, 0],
+  [1_000, 50],
+] as const)(
+  "a batch of %i instances waits for %i turns, and so does the end of its connection",
+  async ([count, turns]) => {
+    const { connect, core, get } = await serveNacos();
+    const client = connect();
+    const resume = vi.spyOn(core.overload.turns, "resume");
+    const waits = (): number => resume.mock.calls.filter(([priority]) => priority === "registration").length;
+    const listed = async () => (await get("/v1/services/web/instances?status=any")).json.instances;
+    const instances = Array.from({ length: count }, (_, i) => instance(1 + i));
+    await client.ask("BatchInstanceRequest", { ...web, type: "batchRegisterInstance", instances });
+    expect(waits()).toBe(turns);
+    expect(await listed()).toHaveLength(count);
+
+    resume.mockClear();
+    client.leave();
+    await expect.poll(listed).toEqual([]);
+    // The first of them was for the large message.
+    expect(waits()).toBe(Math.max(0, turns - 1));
+  },
+);
+
 test("groups are told apart, and clusters are zones", async () => {
   const { connect, register: registerOwn, get } = await serveNacos();
   const client = connect();

@@ -32,7 +32,7 @@ export class ProvidedService {
   replace(caller: Caller, declared: readonly Declaration[]): Promise<void> {
     return this.#next(async () => {
       const wanted = new Map(declared.map((one) => [hostAndPort(one), one]));
-      await all([...wanted], async ([id, one]) => {
+      await all(caller, [...wanted], async ([id, one]) => {
         const address =
           this.addresses.get(id) ?? new ProvidedAddress(this.#all, { ...this.#place, id }, this.#session);
         await address.provide(caller, one);
@@ -58,7 +58,7 @@ export class ProvidedService {
 
   #withdraw(caller: Caller, isOld: (id: string) => boolean, departure: Departure | null): Promise<void> {
     const old = [...this.addresses].filter(([id]) => isOld(id));
-    return all(old, async ([id, address]) => {
+    return all(caller, old, async ([id, address]) => {
       await address.withdraw(caller, departure);
       this.addresses.delete(id);
     });
@@ -72,9 +72,21 @@ export class ProvidedService {
   }
 }
 
+/** About a millisecond of work. Without turns, 64 batches of 1,000 addresses hold the event loop for 0.9 s. */
+const changesPerTurn = 20;
+
 /** Waits for all, also if one fails. */
-async function all<Item>(items: readonly Item[], change: (item: Item) => Promise<void>): Promise<void> {
-  const results = await Promise.allSettled(items.map(change));
+async function all<Item>(
+  caller: Caller,
+  items: readonly Item[],
+  change: (item: Item) => Promise<void>,
+): Promise<void> {
+  const groups: Promise<PromiseSettledResult<void>[]>[] = [];
+  for (let first = 0; first < items.length; first += changesPerTurn) {
+    if (first > 0) await caller.resume("registration");
+    groups.push(Promise.allSettled(items.slice(first, first + changesPerTurn).map(change)));
+  }
+  const results = (await Promise.all(groups)).flat();
   const failed = results.find(({ status }) => status === "rejected") as PromiseRejectedResult | undefined;
   if (failed !== undefined) throw failed.reason;
 }
