@@ -371,8 +371,8 @@ export class AdmittedCaller implements Caller {
     await this.#host.turns.enter(this.#policy.priority, performance.now());
   }
 
-  resume(priority = this.#policy.priority): Promise<void> | undefined {
-    return this.#host.turns.resume(priority);
+  resume(): Promise<void> | undefined {
+    return this.#host.turns.resume(this.#policy.priority);
   }
 
   async pauseAfter(thrown: unknown, sinceMs = performance.now()): Promise<void> {

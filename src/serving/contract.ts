@@ -30,7 +30,7 @@ import type {
   Renewed,
 } from "./member.ts";
 import type { Overload } from "./overload/overload.ts";
-import type { Policy, Priority } from "./policy.ts";
+import type { Policy } from "./policy.ts";
 import type { TrackedStream } from "./follow/propagation.ts";
 import type { RequestCounts } from "./clients/request-counts.ts";
 import type { Resource, Rights } from "./access/rights.ts";
@@ -178,11 +178,8 @@ export interface Caller extends Identity {
   pauseAfter(thrown: unknown, sinceMs?: number): Promise<void>;
   /** For a further request on an open stream. Resolves when it may begin, as a new request of this priority would. */
   nextTurn(): Promise<void>;
-  /**
-   * After a wait that many requests end together. Resolves when this one may go on. `read` and `waitFor` call it.
-   * A large request names a `priority`, because the high one never waits.
-   */
-  resume(priority?: Priority): Promise<void> | undefined;
+  /** After a wait that many requests end together. Resolves when this one may go on. `read` and `waitFor` call it. */
+  resume(): Promise<void> | undefined;
   /**
    * Resolves when the followers of keys at this member, other than quick sinks, have been given every change. Code that
    * awaits it continues before the next change is applied.
@@ -206,6 +203,7 @@ export interface Core {
   readonly clients: Clients;
   readonly endingCredentials: EndingCredentials;
   readonly requests: RequestCounts;
+  readonly overload: Pick<Overload, "nextPart">;
   /** False if everybody may do everything. */
   readonly hasTokens: boolean;
   /** Who the client is if it sends no secret: by its certificate, or anonymous. For a protocol whose token may follow. */

@@ -32,6 +32,7 @@ export class Overload {
   readonly waiting: Waiting;
   readonly rateLimits: RateLimits;
   readonly datagramRateLimits: RateLimits;
+  readonly #partTurns = new Turns(this.acceptQueues);
   readonly #writeWaitMs: () => number;
   readonly #bodyMemory: { readonly high: BodyMemory; readonly others: BodyMemory };
 
@@ -47,6 +48,14 @@ export class Overload {
     this.datagramRateLimits = new RateLimits(options.rates ?? noRates);
     this.#bodyMemory = { high: new BodyMemory(bodyBytesMax), others: new BodyMemory(bodyBytesMax) };
     for (const priority of priorities) metrics.rejected(priority, 0);
+  }
+
+  /**
+   * Resolves when the next part of a large request with high priority may begin. Parts have their own queue, because
+   * under overload each part would wait up to a second behind the other requests.
+   */
+  nextPart(): Promise<void> | undefined {
+    return this.#partTurns.resume("registration");
   }
 
   get requestWaitMs(): number {

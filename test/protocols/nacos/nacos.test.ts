@@ -286,21 +286,74 @@ test.for([
   async ([count, turns]) => {
     const { connect, core, get } = await serveNacos();
     const client = connect();
-    const resume = vi.spyOn(core.overload.turns, "resume");
-    const waits = (): number => resume.mock.calls.filter(([priority]) => priority === "registration").length;
+    const nextPart = vi.spyOn(core.overload, "nextPart");
     const listed = async () => (await get("/v1/services/web/instances?status=any")).json.instances;
     const instances = Array.from({ length: count }, (_, i) => instance(1 + i));
     await client.ask("BatchInstanceRequest", { ...web, type: "batchRegisterInstance", instances });
-    expect(waits()).toBe(turns);
+    expect(nextPart).toHaveBeenCalledTimes(turns);
     expect(await listed()).toHaveLength(count);
 
-    resume.mockClear();
+    nextPart.mockClear();
     client.leave();
     await expect.poll(listed).toEqual([]);
     // The first of them was for the large message.
-    expect(waits()).toBe(Math.max(0, turns - 1));
+    expect(nextPart).toHaveBeenCalledTimes(Math.max(0, turns - 1));
   },
 );
+
+function registerBatch(client: NacosClient, count: number) {
+  const instances = Array.from({ length: count }, (_, i) => instance(1 + i));
+  return client.ask("BatchInstanceRequest", { ...web, type: "batchRegisterInstance", instances });
+}
+
+test("a batch does not wait behind the requests of lower priority", async () => {
+  const { connect, core } = await serveNacos();
+  vi.spyOn(core.overload.turns, "resume").mockImplementation((priority) =>
+    priority === "high" ? undefined : new Promise(() => {}),
+  );
+  expect((await registerBatch(connect(), 200))[0]).toBe("BatchInstanceResponse");
+});
+
+test("a small request does not overtake a large batch of its connection", async () => {
+  const { connect, core } = await serveNacos();
+  const client = connect();
+  const turn = Promise.withResolvers<void>();
+  const nextPart = vi.spyOn(core.overload, "nextPart").mockReturnValue(turn.promise);
+  const batch = registerBatch(client, 200);
+  await until(() => nextPart.mock.calls.length > 0);
+  const single = register(client, instance(8081));
+  await client.ask("HealthCheckRequest");
+  turn.resolve();
+  await Promise.all([batch, single]);
+  expect(core.own.view.instances("default", "web").map(({ id }) => id)).toEqual(["10.0.0.1:8081"]);
+});
+
+test("the rest of a batch is dropped when its connection ends", async () => {
+  const { connect, core } = await serveNacos();
+  const client = connect();
+  const turn = Promise.withResolvers<void>();
+  vi.spyOn(core.overload, "nextPart").mockReturnValue(turn.promise);
+  const leave = vi.spyOn(Client.prototype, "leave");
+  onTestFinished(() => leave.mockRestore());
+  const batch = registerBatch(client, 50);
+  await until(() => core.own.view.instances("default", "web").length === 20);
+  client.leave();
+  await until(() => leave.mock.calls.length > 0);
+  turn.resolve();
+  expect(await batch).toMatchObject(["ErrorResponse", { errorCode: 503 }]);
+  expect(await leave.mock.results[0]!.value).toBe(20);
+});
+
+test("the services of a connection leave in several turns", async () => {
+  const { connect, core } = await serveNacos();
+  const client = connect();
+  const names = Array.from({ length: 60 }, (_, i) => `job${i}`);
+  await Promise.all(names.map((serviceName) => register(client, instance(1), { ...web, serviceName })));
+  const nextPart = vi.spyOn(core.overload, "nextPart");
+  client.leave();
+  await until(() => names.every((name) => core.own.view.instances("default", name).length === 0));
+  expect(nextPart).toHaveBeenCalledTimes(2);
+});
 
 test("groups are told apart, and clusters are zones", async () => {
   const { connect, register: registerOwn, get } = await serveNacos();

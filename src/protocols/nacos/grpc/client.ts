@@ -15,6 +15,7 @@ import {
 } from "../../../serving/writes/presence.ts";
 import { GrpcError } from "../../../serving/listeners/grpc/errors.ts";
 import { frameOf } from "../../../serving/listeners/grpc/framing.ts";
+import { largeBodyBytes } from "../../../serving/listeners/http/body.ts";
 import { WatchedNames } from "../../../serving/follow/watched-names.ts";
 import type { GivenName } from "../configurations/fields.ts";
 import { configurationResource } from "../configurations/configurations.ts";
@@ -22,7 +23,7 @@ import type { Accepted } from "../listeners/listen-batch.ts";
 import { ListenedConfiguration } from "../listeners/listened-configuration.ts";
 import { registryPlace, registryServiceName, type Place } from "../names.ts";
 import { messageOf, type PayloadStream } from "./payload.ts";
-import { ProvidedService } from "./provided-service.ts";
+import { changeAll, ProvidedService } from "./provided-service.ts";
 import { notificationOf, Pushes } from "./pushes.ts";
 import { RequestOutcomes } from "./request-outcomes.ts";
 import type { Wanted } from "../naming/service-info.ts";
@@ -67,6 +68,7 @@ export class Client implements PresentClient {
   readonly #listened = new Map<string, ListenedConfiguration>();
   readonly #program: Program;
   #wasAskedToMove = false;
+  #waitingMessages = 0;
 
   constructor(connection: Subscription, stream: PayloadStream, program: Program) {
     this.#program = program;
@@ -108,6 +110,14 @@ export class Client implements PresentClient {
   #askToListenAgain(): void {
     if (this.#connection.isRevoked) return;
     for (const listened of this.#listened.values()) listened.push();
+  }
+
+  /** A large message waits for a turn. Later messages wait behind it, or it would undo their writes. */
+  async turnFor(messageBytes: number): Promise<void> {
+    if (messageBytes < largeBodyBytes && this.#waitingMessages === 0) return;
+    this.#waitingMessages += 1;
+    await this.#core.overload.nextPart();
+    this.#waitingMessages -= 1;
   }
 
   /** From now on the client has exactly these instances in the service. */
@@ -244,7 +254,8 @@ export class Client implements PresentClient {
   }
 
   async leave(departure: Departure): Promise<number> {
-    const counts = await Promise.all(this.#provided.values().map((service) => service.leave(departure)));
+    const services = [...this.#provided.values()];
+    const counts = await changeAll(this.#core, services, (service) => service.leave(departure));
     return counts.reduce((sum, count) => sum + count, 0);
   }
 }

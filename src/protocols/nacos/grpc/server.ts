@@ -3,7 +3,6 @@
 import { setTimeout } from "node:timers/promises";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { ProtocolServer } from "../../../serving/listeners/acceptor.ts";
-import { largeBodyBytes } from "../../../serving/listeners/http/body.ts";
 import type { SharedServer } from "../../../serving/listeners/http/http-server.ts";
 import { problemKinds } from "../../../serving/listeners/http/problem.ts";
 import { preview } from "../../../serving/input/invalid.ts";
@@ -77,8 +76,7 @@ async function dispatch(clients: Clients, call: GrpcCall, request: Payload): Pro
     const givenUpAtMs = performance.now() + clientTimeoutMs;
     const attempt = async (): Promise<NacosResponse> => {
       const caller = await call.caller.admit(type.policy, tokenOf(request));
-      // As with a large HTTP body, also for a batch with the priority of renewals.
-      if ((request.body?.value.length ?? 0) >= largeBodyBytes) await caller.resume("registration");
+      await client.turnFor(request.body?.value.length ?? 0);
       // Its client may have sent a newer write since, which this one would undo.
       if (type.policy.right === "write" && performance.now() > givenUpAtMs)
         throw new RollcallError("unavailable", "The write has waited for too long, and was dropped.");
