@@ -298,6 +298,19 @@ test.for([
   expect(resume.mock.calls.filter(([priority]) => priority !== "high")).toHaveLength(turns);
 });
 
+test.for([
+  [largeBodyBytes, 1],
+  [largeBodyBytes - 1, 0],
+] as const)("a presence with a first line of %i bytes waits for %i turns", async ([bytes, turns]) => {
+  const { core, url } = await serve();
+  const nextPart = vi.spyOn(core.overload, "nextPart");
+  const line = JSON.stringify({ instances: [{ service: "web", id: "a", incarnation: 1 }] }).padEnd(bytes);
+  const headers = { "Content-Type": "application/x-ndjson" };
+  const response = await fetch(`${url}/v1/presence`, { method: "POST", headers, body: `${line}\n` });
+  expect(await response.json()).toMatchObject({ type: "attached" });
+  expect(nextPart).toHaveBeenCalledTimes(turns);
+});
+
 test("the wait of the next request counts from its arrival", () => {
   const turns = new Turns({});
   expect([turns.enter("read", 0), turns.waitMs]).toEqual([undefined, 0]);

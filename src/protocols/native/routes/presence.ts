@@ -13,7 +13,7 @@ import { clientGone } from "../../../serving/request.ts";
 import { PresenceSession } from "../presence/session.ts";
 import { firstOf, linesOf } from "../presence/lines.ts";
 import * as schemas from "../../../api/schemas.ts";
-import { bodySizes, streamedBody } from "../../../serving/listeners/http/body.ts";
+import { bodySizes, largeBodyBytes, streamedBody } from "../../../serving/listeners/http/body.ts";
 import { parseJson, parseWith } from "../../../serving/input/json.ts";
 import { preview } from "../../../serving/input/invalid.ts";
 import { inNamespace, presence } from "../schema/request-schemas.ts";
@@ -47,7 +47,12 @@ export const attachPresence: Endpoint = write({
     const subscription = caller.subscribe({ kind: "presence" });
     const lines = linesOf(exchange, bodySizes.bulkBytesMax, bodyLimits.memory);
     exchange.response.once("finish", () => void dropRest(exchange, lines));
-    const first = parseWith(presence, parseJson(await firstOf(lines, bodyLimits.timeoutMs)));
+    const line = await firstOf(lines, bodyLimits.timeoutMs);
+    if (line.length >= largeBodyBytes) {
+      await caller.core.overload.nextPart();
+      if (exchange.response.destroyed) throw clientGone();
+    }
+    const first = parseWith(presence, parseJson(line));
     const { lingerMs, renewedBy } = first;
     const instances = first.instances.map((key) => inNamespace(caller, key));
     const { connection, attached } = await caller.write(
