@@ -117,11 +117,14 @@ describe.for(clusterSizes)("with %i members", { timeout: 300_000 }, (size) => {
     const member = cluster.member("n1");
     await inAll(prepare);
     await member.kill();
-    await inAll(async ({ dialog, submit, status }) => {
+    await inAll(async ({ dialog, submit, status, opener }) => {
+      await expectShown(dialog.getByText(/Old data:/));
       await submit.click();
+      // The wait for a version or a machine sends nothing while the page cannot tell which instances it has.
+      if (String(opener).startsWith("Wait for consumers"))
+        return expectShown(status.getByText(/^This page has old data.* Repeat the action when/));
       await expectShown(status.getByText(/The member does not answer\./));
       expect(await status.innerText()).toContain("It is safe to repeat the action.");
-      await expectShown(dialog.getByText(/Old data:/));
     });
     member.start();
     await cluster.ready();
