@@ -44,6 +44,7 @@ const byStatus: Readonly<Record<number, number>> = {
   401: exitCodes.unauthorized,
   403: exitCodes.unauthorized,
   404: exitCodes.notFound,
+  408: exitCodes.unavailable,
   409: exitCodes.conflict,
   412: exitCodes.conflict,
   413: exitCodes.invalid,

@@ -189,7 +189,7 @@ function codeFor(status: number): ErrorCode {
 
 /** Below 400, another address may lead to a member. */
 function isPassing(status: number): boolean {
-  return status < 400 || status === 429 || status === 502 || status === 503 || status === 504;
+  return status < 400 || [408, 429, 502, 503, 504].includes(status);
 }
 
 /**

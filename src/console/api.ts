@@ -39,9 +39,12 @@ export class ApiError extends Error {
   }
 }
 
-/** Whether the same read may succeed later. Any error other than an ApiError is a response that broke off. */
+/**
+ * Whether the same read may succeed later. Any error other than an ApiError is a response that broke off. A member that
+ * was paused responds with 408 to the requests that it has not read.
+ */
 export function isTemporary(error: unknown): boolean {
-  return !(error instanceof ApiError) || error.status === 0 || error.status === 429 || error.status >= 500;
+  return !(error instanceof ApiError) || [0, 408, 429].includes(error.status) || error.status >= 500;
 }
 
 /** This tab only: closing it forgets the secret. */

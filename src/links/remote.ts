@@ -247,7 +247,7 @@ const passingFailure =
 export function refusalOf(request: Request, response: MemberResponse): Refusal {
   if (isSuccess(response)) return null;
   const isGeneral =
-    [401, 429].includes(response.status) || response.status > 500 || passingFailure.test(response.body);
+    [401, 408, 429].includes(response.status) || response.status > 500 || passingFailure.test(response.body);
   if (isGeneral) throw unexpected(request, response);
   return `refused with status ${response.status}: ${excerpt(response.body)}`;
 }

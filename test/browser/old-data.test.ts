@@ -69,6 +69,15 @@ test("a refused watch leaves the services marked with the time of their data, al
   await warningOf(page).waitFor({ state: "detached" });
 });
 
+test("a page asks again after the 408 of a member that was paused", async (context) => {
+  const { url, secret } = await startWithContent();
+  const page = await openPage(context, { mayFail: true });
+  await page.route(/\/v1\/watch/, (route) => route.fulfill({ status: 408 }), { times: 1 });
+  await page.goto(`${url}/#/services/default/pay-api`);
+  await logIn(page, secret);
+  await expectShown(page.getByRole("button", { name: /^a0/ }));
+});
+
 test("when the token is revoked, every page forgets its data and does not send the token again", async (context) => {
   const { send, url, secret } = await startWithContent();
   const tabs = await openEveryPage(context, url, secret);

@@ -28,3 +28,10 @@ test.each([
 ])("a member of 1.4.0 that responds with %i and %j means the subcode %s", (status, detail, subcode) => {
   expect(errorOf(status, { detail }).subcode).toBe(subcode);
 });
+
+test.for([
+  [408, true],
+  [400, false],
+] as const)("a response with the status %i and no details is retryable: %s", ([status, retryable]) => {
+  expect(errorOf(status, {})).toMatchObject({ retryable });
+});

@@ -128,6 +128,12 @@ test("a write that fails with status 500 leaves its host, unless only its value 
   expect(await write("/usual")).toBeNull();
 });
 
+test("a write that gets 408 has failed, and its value does not count as refused", async () => {
+  const http = new RemoteHttp(remote(`consul://${await serveJson(async () => [408, ""])}`));
+  onTestFinished(() => http.close());
+  await expect(http.write({ method: "PUT", path: "/usual", signal })).rejects.toThrow("got status 408");
+});
+
 test("a ZooKeeper server whose sync fails is not read", async () => {
   const [behind, current] = await Promise.all([serveKeys("zookeeper"), serveKeys("zookeeper")]);
   await (await zooKeeperAt(current.at)).create("/new");

@@ -168,7 +168,7 @@ export class Api {
 }
 
 function mayRespondSoon({ status, outcome }: RegistryError): boolean {
-  return status === null ? outcome === "unknown" : [429, 503, 504].includes(status);
+  return status === null ? outcome === "unknown" : [408, 429, 503, 504].includes(status);
 }
 
 /** `failures`: what each member said last. */

@@ -52,7 +52,8 @@ export async function keepPresence(
         timeoutMs: 2 ** 31 - 1,
         signal,
       });
-      if (response.status >= 400 && response.status < 500 && response.status !== 429) bounds = refusedBounds;
+      if (response.status >= 400 && response.status < 500 && ![408, 429].includes(response.status))
+        bounds = refusedBounds;
       if (response.status === 401 || response.status === 403) doubt();
       let cancel = (): void => {};
       const heard = (): void => {

@@ -114,7 +114,8 @@ export class ConsulCatalog {
     const unusable = new Error("Consul no longer lists its nodes with their services");
     try {
       await this.#api.watchResponses("internal/ui/nodes", {}, signal, (request, response) => {
-        if (!isSuccess(response) && response.status < 500 && response.status !== 429) throw unusable;
+        if (!isSuccess(response) && response.status < 500 && ![408, 429].includes(response.status))
+          throw unusable;
         const byService = servicesOn(bodyOf(request, response, wholeNodes));
         // Consul's servers are on every list, unless the token may not read them.
         if (!byService.delete("consul")) throw unusable;

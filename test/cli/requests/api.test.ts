@@ -110,6 +110,13 @@ test("a write waits for an election", async () => {
   expect(asked.filter((question) => question.startsWith("DELETE"))).toHaveLength(4);
 });
 
+test("a read is sent again after the 408 of a member that was paused", async () => {
+  let asked = 0;
+  const member = await fakeApi(() => (asked++ === 0 ? { status: 408, body: {} } : namespaces("right")));
+  const { status, printed } = await rollcall("namespaces", "-s", member.url);
+  expect({ status, printed }).toEqual({ status: 0, printed: expect.stringContaining("right") });
+});
+
 test("a rate limit that outlasts the command gives the exit status for trying again", async () => {
   const { url } = await fakeApi(() => ({
     status: 429,
