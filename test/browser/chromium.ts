@@ -3,7 +3,14 @@
 import { chromium, type Browser } from "playwright-core";
 import { findProgram } from "../support/needs.ts";
 
-export const program = findProgram("chromium", "chromium-browser", "google-chrome", "google-chrome-stable");
+/** The headless shell comes first, because it needs half the processor time for a test with many tabs. */
+export const program = findProgram(
+  "chromium-headless-shell",
+  "chromium",
+  "chromium-browser",
+  "google-chrome",
+  "google-chrome-stable",
+);
 
 export function launch(executablePath: string): Promise<Browser> {
   return chromium.launch({

@@ -319,11 +319,11 @@ async function stage(tab: Page, subject: Subject, one: Case): Promise<Scene> {
 
 type Play = (scene: Scene) => Promise<void>;
 
-/** A failure names the case, and what its dialog shows. */
+/** A failure names the case, and what its page shows. */
 function perform(scene: Scene, play: Play): Promise<void> {
   return play(scene).catch(async (cause: unknown) => {
-    const shown = (await scene.dialog.allInnerTexts()).join();
-    throw new Error(`${scene.subject.name} failed, with the dialog: ${shown}`, { cause });
+    const shown = await scene.tab.locator("body").innerText();
+    throw new Error(`${scene.subject.name} failed, with the page: ${shown}`, { cause });
   });
 }
 
