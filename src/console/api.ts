@@ -81,19 +81,18 @@ export async function send(path: string, request: Request = {}): Promise<Respons
   if (secret !== null) headers.set("authorization", `Bearer ${secret}`);
   if (request.idempotencyKey !== undefined) headers.set("idempotency-key", request.idempotencyKey);
   if (body !== undefined) headers.set("content-type", body instanceof Blob ? body.type : "application/json");
-  let response: Response;
-  try {
-    response = await fetch(memberUrl + path, {
+  const attempt = (): Promise<Response> =>
+    fetch(memberUrl + path, {
       method,
       headers,
       ...(body !== undefined && { body: body instanceof Blob ? body : JSON.stringify(body) }),
       signal,
       cache: "no-store",
       credentials: "omit",
-    });
-  } catch {
-    throw noAnswer(method);
-  }
+    }).catch(() => Promise.reject(noAnswer(method)));
+  let response = await attempt();
+  // The member or this browser was paused, and the member has done nothing.
+  if (response.status === 408) response = await attempt();
   if (response.ok) return response;
   const error = new ApiError(response.status, await response.json().catch(() => ({})));
   const isWrongToken = error.code === "unauthenticated" || error.subcode === "too_many_wrong_tokens";

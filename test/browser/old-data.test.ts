@@ -69,13 +69,17 @@ test("a refused watch leaves the services marked with the time of their data, al
   await warningOf(page).waitFor({ state: "detached" });
 });
 
-test("a page asks again after the 408 of a member that was paused", async (context) => {
+test("a page and an action ask again after the 408 of a member that was paused", async (context) => {
   const { url, secret } = await startWithContent();
   const page = await openPage(context, { mayFail: true });
-  await page.route(/\/v1\/watch/, (route) => route.fulfill({ status: 408 }), { times: 1 });
+  await page.route(/\/v1\/watch/, (route) => route.fulfill({ status: 408 }), { times: 2 });
+  await page.route(/\/drain$/, (route) => route.fulfill({ status: 408 }), { times: 1 });
   await page.goto(`${url}/#/services/default/pay-api`);
   await logIn(page, secret);
-  await expectShown(page.getByRole("button", { name: /^a0/ }));
+  await page.getByRole("button", { name: /^a0/ }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByRole("button", { name: "Drain", exact: true }).click();
+  await expectShown(dialog.getByRole("status").getByText(/^Done/));
 });
 
 test("when the token is revoked, every page forgets its data and does not send the token again", async (context) => {

@@ -58,6 +58,8 @@ export interface Port {
 const lastReadMs = 500;
 
 export function serveRequest(port: Port, request: IncomingMessage, response: ServerResponse): void {
+  // Node goes on parsing after the 408 of `unreadable.ts`, which has told the client that nothing was done.
+  if (request.socket.writableEnded) return void request.socket.destroy();
   const { server, connections } = port;
   if (request.url?.includes("//") === true) request.url = gatewayTarget(request, port.find, port.isGateway);
   const match = port.find(request);

@@ -52,6 +52,24 @@ test("headers and bodies that arrive too slowly are refused", async () => {
   expect((await get("/livez")).status).toBe(200);
 });
 
+test("a write that arrives after its 408 is not carried out, and its repeat is", async () => {
+  const { port, raw } = await serve({ timeouts: { headersMs: 300, checkEveryMs: 10 } });
+  const body = JSON.stringify({ host: "10.0.0.1", port: 80 });
+  const headers = `Host: x\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
+  const write = `PUT ${path} HTTP/1.1\r\n${headers}\r\n\r\n${body}`;
+  // A browser opens connections in advance, and may write to one before it has read the refusal.
+  for (const sentInTime of [0, 20]) {
+    const socket = connect({ host: "127.0.0.1", port, allowHalfOpen: true });
+    let text = "";
+    socket.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
+    socket.write(write.slice(0, sentInTime));
+    await once(socket, "end");
+    expect(text).toMatch(/^HTTP\/1\.1 408 [^]*"outcome": "not_applied"/);
+    await once(socket.end(write.slice(sentInTime)), "close");
+  }
+  expect(await raw(write)).toMatch(/^HTTP\/1\.1 201 /);
+});
+
 test("watches and waiting requests outlive the timeouts for headers and bodies", async () => {
   const { get, port, register } = await serve({
     timeouts: { headersMs: 300, bodyMs: 400, checkEveryMs: 5 },
