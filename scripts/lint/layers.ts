@@ -179,7 +179,10 @@ export const layers: Readonly<Record<string, Layer>> = {
   "base/lib": { imports: [], outside: ["msgpackr/pack"] },
 
   client: { imports: ["base/lib"], outside: "node only" },
-  proxy: { imports: ["client", "base/net/from-browser.ts", "base/lib"], outside: anything },
+  proxy: {
+    imports: ["client", "base/net/from-browser.ts", "base/net/unreadable-http.ts", "base/lib"],
+    outside: anything,
+  },
   links: {
     imports: [
       "client",

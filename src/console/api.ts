@@ -91,7 +91,7 @@ export async function send(path: string, request: Request = {}): Promise<Respons
       credentials: "omit",
     }).catch(() => Promise.reject(noAnswer(method)));
   let response = await attempt();
-  // The member or this browser was paused, and the member has done nothing.
+  // The request arrived too late, so the member has not carried it out.
   if (response.status === 408) response = await attempt();
   if (response.ok) return response;
   const error = new ApiError(response.status, await response.json().catch(() => ({})));

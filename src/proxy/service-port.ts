@@ -9,6 +9,7 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import { createServer, type AddressInfo, type Socket } from "node:net";
+import { refuseOrClose } from "../base/net/unreadable-http.ts";
 import type { Service } from "../client/discovery/service.ts";
 import { failureOf, ProxyFailure } from "./failures.ts";
 import { Http1Call, respondWithFailure } from "./http1.ts";
@@ -64,6 +65,7 @@ export class ServicePort implements Entrance {
     // Beyond its limit Node would drop headers silently. Their size has a bound.
     this.#http1.maxHeadersCount = 0;
     this.#http1.on("request", (request, response) => void this.#serveHttp1(request, response, false));
+    this.#http1.on("clientError", refuseOrClose);
     this.#http1.on("upgrade", (request, socket, head) =>
       this.#serveWebSocket(request, socket as Socket, head),
     );

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { createServer, request, type IncomingMessage, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import { connect, type AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { Callers } from "../../src/agent/forward/callers.ts";
@@ -202,6 +202,17 @@ test("other machines are admitted only from the given networks", () => {
     false,
     false,
   ]);
+});
+
+test("a complete write gets no refusal for stray bytes after it, and a broken one gets 400", async () => {
+  const { port } = await start();
+  const responseTo = (rest: string): Promise<string> => {
+    const socket = connect(port, "127.0.0.1");
+    socket.write(`PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\n${rest}`);
+    return text(socket);
+  };
+  expect(await responseTo("Content-Length: 6\r\n\r\nZürich")).toBe("");
+  expect(await responseTo("Transfer-Encoding: chunked\r\n\r\nZürich")).toMatch(/^HTTP\/1\.1 400 /);
 });
 
 test("web pages and bad requests reach no member, even with a default token", async () => {

@@ -288,6 +288,11 @@ test.each([
   expect([(await raw(port, bytes)).slice(0, 12), seen]).toEqual([`HTTP/1.1 ${status}`, 0]);
 });
 
+test("a complete call gets no refusal for stray bytes after it, because the instance may have received it", async () => {
+  const { port } = await startProxy({ a: await http1Instance((_, to) => to.end()) });
+  expect(await raw(port, "POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 6\r\n\r\nZürich")).toBe("");
+});
+
 const browser = { "accept-language": "en" };
 const foreign = {
   ...browser,

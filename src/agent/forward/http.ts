@@ -12,6 +12,7 @@ import { tokenIn } from "../../base/net/authorization.ts";
 import { Connections } from "../../base/net/connections.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
 import { readBody } from "../../base/net/read-body.ts";
+import { refuseOrClose } from "../../base/net/unreadable-http.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import { durationMs } from "../../protocols/consul/go-formats/values.ts";
 import { browserOf, refuseForeignPages } from "../../serving/listeners/http/browsers.ts";
@@ -71,6 +72,7 @@ export class HttpFront {
     this.#options = options;
     const connections = new Connections(connectionsMax, () => {});
     this.#server.on("connection", (socket) => connections.opened(socket, false));
+    this.#server.on("clientError", refuseOrClose);
     this.#server.on("request", (request, response) => {
       connections.requested(request.socket, response, false);
       void this.#serve(request, response);

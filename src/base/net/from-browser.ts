@@ -3,7 +3,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 
 /**
- * A browser sends `Accept-Language`, and `Origin` with a write: a page can change the first, but leave out neither.
+ * Most browsers send `Accept-Language`, and `Origin` with a write: a page can change the first, but leave out neither.
  * Other programs send neither, except for `fetch` in Node: it has `Sec-Fetch-Mode` without `Sec-Fetch-Site`, and
  * browsers, which let no page set these, send both or none, except in a preflight.
  */

@@ -37,8 +37,8 @@ export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): Protoc
   const serveHttp2 = (socket: Socket): void => {
     const address = clientAddress(socket);
     if (shared.core.turnsAway(address)) return void socket.destroy();
-    // An HTTP/1.1 server still responds to clients that have closed their side. With HTTP/2 such clients have gone, and
-    // their calls must end.
+    // The acceptor keeps half-closed connections open for HTTP/1.1. With HTTP/2 such clients have gone, and their calls
+    // must end.
     socket.allowHalfOpen = false;
     const session = performServerHandshake(socket, options);
     const connection = { shared, protocol, socket, close: session.close.bind(session) };

@@ -70,6 +70,14 @@ test("a write that arrives after its 408 is not carried out, and its repeat is",
   expect(await raw(write)).toMatch(/^HTTP\/1\.1 201 /);
 });
 
+test("a broken body leaves the outcome unknown, because a route may act without reading it", async () => {
+  const { raw } = await serve();
+  const response = await raw(
+    `DELETE ${path} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nnonsense`,
+  );
+  expect(response).toMatch(/^HTTP\/1\.1 400 [^]*"outcome": "unknown"/);
+});
+
 test("watches and waiting requests outlive the timeouts for headers and bodies", async () => {
   const { get, port, register } = await serve({
     timeouts: { headersMs: 300, bodyMs: 400, checkEveryMs: 5 },

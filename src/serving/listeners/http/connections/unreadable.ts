@@ -42,7 +42,8 @@ export function refuseUnreadable(
   // it.
   const isTaken = ("bytesWritten" in socket && socket.bytesWritten !== 0) || before?.socket === null;
   if (!socket.writable || isTaken) socket.destroy();
-  else endWith(socket, refusal(server, reasonOf(error)));
+  // A route that needs no body may have carried out the request whose body is broken.
+  else endWith(socket, refusal(server, reasonOf(error), before === null ? "not_applied" : "unknown"));
 }
 
 /** For a plain connection to a port that needs TLS. Null unless `begin` looks like HTTP/1.1 or a PROXY header. */
@@ -57,11 +58,11 @@ interface Reason {
   readonly error: RollcallError;
 }
 
-function refusal(server: ServerState, { status, error }: Reason): string {
+function refusal(server: ServerState, { status, error }: Reason, outcome = "not_applied"): string {
   const requestId = nextRequestId();
   const problem = describeProblem(error, { requestId, isRead: false, isWatch: false });
   // A request that was only late may be sent again as it is.
-  const body = `${JSON.stringify({ ...problem.body, status, retryable: status === 408 }, null, 2)}\n`;
+  const body = `${JSON.stringify({ ...problem.body, status, outcome, retryable: status === 408 }, null, 2)}\n`;
   const headers = {
     ...commonHeaders(server, requestId),
     "Content-Type": "application/problem+json",
