@@ -131,6 +131,8 @@ test("Python, Go, grpc-go and nginx follow a split, and lose at most one call to
   expect(await failures("a provider freezes", () => process.kill(third.pid, "SIGSTOP"))).toBeLessThanOrEqual(
     1,
   );
+  // A caller that has avoided it as slow would lose its one call in the next step.
+  process.kill(third.pid, "SIGCONT");
 
   const outage = () => Promise.all(cluster.members.map((member) => member.kill()));
   expect(await failures("all members are down", outage)).toBe(0);
