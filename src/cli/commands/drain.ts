@@ -59,7 +59,7 @@ export function define(command: Command): void {
         const drained = await drain(context, name, options);
         if (drains.size === 0 && options.until === undefined)
           note(
-            `A restart does not end a drain: run \`${rollcall} undrain\` afterwards. For a deployment, add --until restart.`,
+            `A restart does not end a drain, if all members run 2.0 or later: run \`${rollcall} undrain\` afterwards. For a deployment, add --until restart.`,
           );
         drains.set(name, drained);
         return drained;
