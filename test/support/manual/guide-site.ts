@@ -152,8 +152,9 @@ export class GuideSite {
   #withPathsOf(id: string, text: string): string {
     return text
       .replaceAll(/(?<![\w.}/-])\/(?=etc|var)/g, `${join(this.#folder, id)}/`)
-      .replaceAll("/opt/rollcall/rollcall ", `${this.#folder}/bin/rollcall `)
-      .replaceAll("/opt/rollcall/", root);
+      .replaceAll(/\/opt\/(?:rollcall|NEW_FOLDER)\/rollcall /g, `${this.#folder}/bin/rollcall `)
+      .replaceAll("/opt/rollcall/", root)
+      .replaceAll("/opt/rollcall ", `${join(this.#folder, id, "link")} `);
   }
 
   #writeCommands(systemdPort: number): void {
