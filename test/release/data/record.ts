@@ -206,8 +206,9 @@ function filesIn(folder: string): Record<string, Uint8Array> {
   const files = paths
     .filter((path) => statSync(join(folder, path)).isFile())
     .map((path) => [path, readFileSync(join(folder, path))] as const);
+  // A very short name identifies no machine, and checksums can contain it by chance.
+  const ownNames = [folder, `${homedir()}/`, hostname()].filter(({ length }) => length > 4);
   for (const [path, content] of files)
-    for (const own of [folder, `${homedir()}/`, hostname()])
-      expect(content.includes(own), `${path} names ${own}`).toBe(false);
+    for (const own of ownNames) expect(content.includes(own), `${path} names ${own}`).toBe(false);
   return Object.fromEntries(files);
 }
