@@ -1,41 +1,30 @@
-/** Runs once before the test files that start real members. */
+/**
+ * Runs once before the test files that start real members. It builds the program for them: a member then starts with a
+ * third of the processor time that the sources need, and the tests run the code that users get.
+ */
 
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePorts } from "../machine/free-ports.ts";
-import { MemberProcess } from "./member-process.ts";
-import { waitFor } from "../time/wait-for.ts";
 
-export async function setup(): Promise<void> {
-  // Two test files that build it at once would empty each other's folder.
-  execFileSync(fileURLToPath(new URL("../../../scripts/build-console", import.meta.url)));
-  await fillCompileCache();
+const root = fileURLToPath(new URL("../../..", import.meta.url));
+
+function run(program: string, ...args: readonly string[]): void {
+  execFileSync(join(root, program), args, { cwd: root });
 }
 
-/** Node writes the cache when a process ends by itself, and tests kill their members. */
-async function fillCompileCache(): Promise<void> {
-  const dataFolder = mkdtempSync(join(tmpdir(), "rollcall-cache-"));
-  const [port = 0, peerPort = 0] = await freePorts(2);
-  const flags = { members: `n1=http://127.0.0.1:${peerPort}`, "disk-reserve-bytes": "65536" };
-  const member = new MemberProcess({
-    id: "n1",
-    dataFolder,
-    clientUrl: `http://127.0.0.1:${port}`,
-    peerPort,
-    flags,
-  });
-  member.start();
-  try {
-    const leads = (): boolean => {
-      member.mustNotHaveCrashed();
-      return member.log.includes("became leader");
-    };
-    await waitFor(leads, { what: "a single member leads", withinMs: 300_000 });
-  } finally {
-    if (member.isRunning) await member.kill("SIGTERM");
-    rmSync(dataFolder, { recursive: true, force: true });
-  }
+export function setup(): () => void {
+  // Two test files that build it at once would empty each other's folder.
+  run("scripts/build-console");
+  // Not in the checkout, where another run may be using or building its own.
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-built-"));
+  const config = ["--config", "scripts/vite.program.config.ts", "--logLevel", "warn", "--emptyOutDir"];
+  run("node_modules/.bin/vite", "build", ...config, "--outDir", join(folder, "dist/cli"));
+  for (const name of ["package.json", "node_modules", "dist/console"])
+    symlinkSync(join(root, name), join(folder, name));
+  execFileSync(process.execPath, [join(root, "scripts/fill-code-cache.ts"), folder]);
+  process.env["BUILT_PROGRAM"] = join(folder, "dist/cli/main.js");
+  return () => rmSync(folder, { recursive: true, force: true });
 }

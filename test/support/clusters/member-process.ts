@@ -6,7 +6,10 @@ import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { NeverError } from "../time/wait-for.ts";
 
-const entryPoint = fileURLToPath(new URL("../../../src/cli/main.ts", import.meta.url));
+const sources = fileURLToPath(new URL("../../../src/cli/main.ts", import.meta.url));
+
+/** The build of before-clusters.ts. Unit tests and benchmarks have none, and run the sources. */
+export const memberProgram = process.env["BUILT_PROGRAM"] ?? sources;
 
 /** Compiled sources. With them members and commands start several times faster. */
 export const compileCache = fileURLToPath(
@@ -31,7 +34,7 @@ export interface MemberSettings {
   readonly peerPort: number;
   /** More options of `serve`, without the leading dashes. */
   readonly flags: Readonly<Record<string, string>>;
-  /** Replaces the main file in `src/`. */
+  /** Replaces today's program. */
   readonly program?: string;
   /** Replaces the Node that runs the tests. */
   readonly node?: string;
@@ -98,7 +101,9 @@ export class MemberProcess {
       ...flags,
     };
     const args = Object.entries(given).flatMap(([flag, value]) => [`--${flag}`, value]);
-    const child = spawn(node ?? process.execPath, [...nodeFlags, program ?? entryPoint, "serve", ...args], {
+    // A module that plants a bug changes the sources as they load.
+    const today = environment["NODE_OPTIONS"]?.includes("--import") === true ? sources : memberProgram;
+    const child = spawn(node ?? process.execPath, [...nodeFlags, program ?? today, "serve", ...args], {
       stdio: ["ignore", "pipe", "pipe"],
       // The member does not inherit the environment of the tests.
       env: {

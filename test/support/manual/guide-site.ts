@@ -23,6 +23,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished } from "vitest";
+import { memberProgram } from "../clusters/member-process.ts";
 import { freePortRun } from "../machine/free-ports.ts";
 import { expectOutput } from "./manual-page.ts";
 import { ShellProcess } from "../machine/shell-process.ts";
@@ -142,7 +143,7 @@ export class GuideSite {
       file,
       this.#here(this.#withPathsOf(id, options).replaceAll("0.0.0.0", `${id}.example.com`)),
     );
-    this.#members.set(id, new ShellProcess(`./scripts/rollcall serve --config ${file}`));
+    this.#members.set(id, new ShellProcess(`${process.execPath} ${memberProgram} serve --config ${file}`));
   }
 
   #here(text: string): string {
