@@ -7,7 +7,8 @@ import {
   clusterSizes,
   conditionIn,
   forEveryDialog,
-  openEveryCase,
+  groupsFor,
+  openCases,
   prepare,
   untilConditionIsNew,
   type Scene,
@@ -112,32 +113,35 @@ describe.for(clusterSizes)("with %i members", { timeout: 300_000 }, (size) => {
       expect(await dialog.getByRole("list", { name: "Changes" }).count()).toBe(0);
     }));
 
-  test("when the member dies, a dialog says so, keeps the text, and works when the member is back", async (context) => {
-    const { cluster, inAll } = await openEveryCase(context, size);
-    const member = cluster.member("n1");
-    await inAll(prepare);
-    await member.kill();
-    await inAll(async ({ dialog, submit, status, opener }) => {
-      await expectShown(dialog.getByText(/Old data:/));
-      await submit.click();
-      // The wait for a version or a machine sends nothing while the page cannot tell which instances it has.
-      if (String(opener).startsWith("Wait for consumers"))
-        return expectShown(status.getByText(/^This page has old data.* Repeat the action when/));
-      await expectShown(status.getByText(/The member does not answer\./));
-      expect(await status.innerText()).toContain("It is safe to repeat the action.");
-    });
-    member.start();
-    await cluster.ready();
-    await inAll(async (scene) => {
-      const { subject, dialog, submit, status } = scene;
-      await dialog.getByText(/Old data:/).waitFor({ state: "detached" });
-      await expectTextKept(scene);
-      await submit.click();
-      // The member has lost its records of clients, so a drain must wait for any that may poll.
-      await expectShown(status.getByText(/^Done|^Waiting up to .* for unknown consumers/));
-      await expect.poll(() => subject.state(), patiently).toBe(scene.result);
-    });
-  });
+  test.for(groupsFor(size))(
+    "when the member dies, a dialog says so, keeps the text, and works when the member is back: $names",
+    async ({ cases }, context) => {
+      const { cluster, inAll } = await openCases(context, size, cases);
+      const member = cluster.member("n1");
+      await inAll(prepare);
+      await member.kill();
+      await inAll(async ({ dialog, submit, status, opener }) => {
+        await expectShown(dialog.getByText(/Old data:/));
+        await submit.click();
+        // The wait for a version or a machine sends nothing while the page cannot tell which instances it has.
+        if (String(opener).startsWith("Wait for consumers"))
+          return expectShown(status.getByText(/^This page has old data.* Repeat the action when/));
+        await expectShown(status.getByText(/The member does not answer\./));
+        expect(await status.innerText()).toContain("It is safe to repeat the action.");
+      });
+      member.start();
+      await cluster.ready();
+      await inAll(async (scene) => {
+        const { subject, dialog, submit, status } = scene;
+        await dialog.getByText(/Old data:/).waitFor({ state: "detached" });
+        await expectTextKept(scene);
+        await submit.click();
+        // The member has lost its records of clients, so a drain must wait for any that may poll.
+        await expectShown(status.getByText(/^Done|^Waiting up to .* for unknown consumers/));
+        await expect.poll(() => subject.state(), patiently).toBe(scene.result);
+      });
+    },
+  );
 
   test("an action needs only the keyboard, and the focus is never lost", (context) =>
     forEveryDialog(context, size, async (scene) => {

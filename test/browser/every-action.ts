@@ -297,7 +297,9 @@ export interface Scene extends Case {
 export const clusterSizes = [1, 3] as const;
 
 /** Each case with the name of its service. */
-function casesFor(size: number): readonly (readonly [string, Case])[] {
+type NamedCases = readonly (readonly [string, Case])[];
+
+function casesFor(size: number): NamedCases {
   return Object.entries(dialogs)
     .flatMap(([kind, cases]) => cases.map((one, i) => [`${kind.toLowerCase()}-${i}`, one] as const))
     .filter(([, { page }]) => (page === "cluster") === size > 1);
@@ -341,11 +343,23 @@ export async function forEveryDialog(test: TestContext, size: number, play: Play
     await perform(await stage(tab, new Subject(cluster, name), one), play);
 }
 
+/** With many more open tabs, a slow machine lets the pages' own requests time out. */
+const tabsMax = 5;
+
+/** All cases, in groups that can be open at once. */
+export function groupsFor(size: number): readonly { readonly names: string; readonly cases: NamedCases }[] {
+  const all = casesFor(size);
+  return Array.from({ length: Math.ceil(all.length / tabsMax) }, (_, i) => {
+    const cases = all.slice(i * tabsMax, (i + 1) * tabsMax);
+    return { names: `${cases[0]![0]} to ${cases.at(-1)![0]}`, cases };
+  });
+}
+
 /** A tab for each case, so that one failure of the cluster serves all. `inAll` calls `play` in all tabs at once. */
-export async function openEveryCase(test: TestContext, size: number) {
+export async function openCases(test: TestContext, size: number, cases: NamedCases) {
   const { cluster, secret } = await startWithContent(size);
   const scenes = await Promise.all(
-    casesFor(size).map(async ([name, one]) =>
+    cases.map(async ([name, one]) =>
       stage(await openLoggedIn(test, secret), new Subject(cluster, name), one),
     ),
   );

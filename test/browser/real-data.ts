@@ -5,6 +5,7 @@ import { keyPath } from "../../src/api/key-stores.ts";
 import { inParallel } from "../../src/client/lib/in-parallel.ts";
 import { CheckTargets } from "../support/targets/check-targets.ts";
 import type { TestCluster } from "../support/clusters/cluster.ts";
+import { waitFor } from "../support/time/wait-for.ts";
 
 const teams =
   "ads auth billing cart catalog checkout customer fraud inventory loyalty notification order payment pricing recommendation search shipping subscription tax warehouse".split(
@@ -47,7 +48,12 @@ function instanceOf(service: string, number: number, i: number) {
 
 export async function fillWithRealData(cluster: TestCluster): Promise<void> {
   const send = async (method: string, path: string, body?: object): Promise<Record<string, unknown>> => {
-    const response = await cluster.request(cluster.members[0]!, method, path, body);
+    // On a busy machine the member sheds load.
+    const attempt = async () => {
+      const answer = await cluster.request(cluster.members[0]!, method, path, body);
+      return answer.body["code"] !== "overloaded" && answer;
+    };
+    const response = await waitFor(attempt, { what: `the member takes ${method} ${path}`, everyMs: 200 });
     expect(response.status, JSON.stringify(response.body)).toBeLessThan(300);
     return response.body;
   };
