@@ -5,7 +5,7 @@ import { keyPath } from "../../src/api/key-stores.ts";
 import { inParallel } from "../../src/client/lib/in-parallel.ts";
 import { CheckTargets } from "../support/targets/check-targets.ts";
 import type { TestCluster } from "../support/clusters/cluster.ts";
-import { waitFor } from "../support/time/wait-for.ts";
+import { NeverError, waitFor } from "../support/time/wait-for.ts";
 
 const teams =
   "ads auth billing cart catalog checkout customer fraud inventory loyalty notification order payment pricing recommendation search shipping subscription tax warehouse".split(
@@ -48,9 +48,13 @@ function instanceOf(service: string, number: number, i: number) {
 
 export async function fillWithRealData(cluster: TestCluster): Promise<void> {
   const send = async (method: string, path: string, body?: object): Promise<Record<string, unknown>> => {
-    // On a busy machine the member sheds load.
+    // On a busy machine the member sheds load. No other failure is repeated.
     const attempt = async () => {
-      const answer = await cluster.request(cluster.members[0]!, method, path, body);
+      const answer = await cluster
+        .request(cluster.members[0]!, method, path, body)
+        .catch((cause: unknown) => {
+          throw new NeverError(`${method} ${path} failed`, { cause });
+        });
       return answer.body["code"] !== "overloaded" && answer;
     };
     const response = await waitFor(attempt, { what: `the member takes ${method} ${path}`, everyMs: 200 });
