@@ -101,7 +101,7 @@ spec:
       initContainers:
         # Ends at once, unless `kubectl rollcall` has paused the pods to work on their volumes.
         - name: maintenance
-          image: rollcall:1.4.0
+          image: rollcall:2.0.0
           command:
             - sh
             - -c
@@ -129,7 +129,7 @@ spec:
             - { name: data, mountPath: /data }
       containers:
         - name: rollcall
-          image: rollcall:1.4.0
+          image: rollcall:2.0.0
           ports: [{ name: clients, containerPort: 7401 }, { name: members, containerPort: 7501 }]
           env:
             - name: ROLLCALL_ID
