@@ -71,6 +71,18 @@ test.for(["/eureka/apps", "/eureka/apps/delta", "/http_sd"])(
   },
 );
 
+test.for(["/eureka/apps", "/http_sd", "/v1/services/s1/instances"])(
+  "a member that has cached %s sends the same text as one that has not",
+  async (path) => {
+    const [early, late] = [await filled(sizes[0]!), await filled(sizes[0]!)];
+    const read = async ({ url }: Consul): Promise<string> => (await fetch(url + path)).text();
+    await read(early);
+    for (const { put } of [early, late]) await put("/kv/unrelated", {});
+    expect(await read(early)).toContain("s1");
+    expect(await read(early)).toBe(await read(late));
+  },
+);
+
 test("a search of Nacos visits only the configurations that its names can mean", async () => {
   const visits = [];
   for (const size of [20, 100]) {

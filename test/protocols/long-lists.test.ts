@@ -40,7 +40,7 @@ function add(member: LocalMember, turn: number): number {
 }
 
 test.each(["apps", "apps/delta"])(
-  "Eureka's %s has the instances of its revision and of its hash code (long)",
+  "Eureka's %s has the instances of one revision, and their hash code (long)",
   async (path) => {
     const { url, member } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
     fill(member);
@@ -48,9 +48,9 @@ test.each(["apps", "apps/delta"])(
       add(member, turn),
     );
     const xml = await response.text();
-    const revision = Number(/<versions__delta>(\d+)/.exec(xml)![1]);
-    const listed = count + states.get(revision)!;
-    expect(xml.split("<instance>").length - 1).toBe(listed);
+    const listed = xml.split("<instance>").length - 1;
+    const [revision] = states.entries().find(([, added]) => count + added === listed)!;
+    expect(xml).toContain(`<versions__delta>${path === "apps" ? 1 : revision}<`);
     expect(xml).toContain(`<apps__hashcode>UP_${listed}_<`);
     expect(Number(response.headers.get("Rollcall-Revision"))).toBeGreaterThan(revision);
   },

@@ -8,7 +8,7 @@ export interface Format {
   /** A whole response with one value. */
   document(name: string, content: LongText): LongText;
   /** The content of `applications`. */
-  applications(revision: number, hashcode: string, applications: Iterable<LongText>): LongText;
+  applications(version: number, hashcode: string, applications: Iterable<LongText>): LongText;
   /** The content of `application`. Each text is from `instances`. */
   application(name: string, instances: Iterable<LongText>): LongText;
   instances(instances: Iterable<object>): LongText;
@@ -19,9 +19,9 @@ export interface Format {
 export const jsonFormat: Format = {
   mediaType: "application/json",
   document: (name, content) => within(`{"${name}":`, content, "}"),
-  applications: (revision, hashcode, applications) =>
+  applications: (version, hashcode, applications) =>
     within(
-      `{"versions__delta":"${revision}","apps__hashcode":"${hashcode}","application":[`,
+      `{"versions__delta":"${version}","apps__hashcode":"${hashcode}","application":[`,
       withCommas(applications),
       "]}",
     ),
@@ -34,8 +34,8 @@ export const jsonFormat: Format = {
 export const xmlFormat: Format = {
   mediaType: "application/xml",
   document: (name, content) => within(`<${name}>`, content, `</${name}>`),
-  *applications(revision, hashcode, applications) {
-    yield writeXml("versions__delta", revision) + writeXml("apps__hashcode", hashcode);
+  *applications(version, hashcode, applications) {
+    yield writeXml("versions__delta", version) + writeXml("apps__hashcode", hashcode);
     for (const application of applications) yield* xmlFormat.document("application", application);
   },
   *application(name, instances) {

@@ -28,6 +28,9 @@ class ApplicationsFeed extends InstanceFeed<Applications> {
   }
 }
 
+/** As in Eureka's server. A revision would differ between members, by when each has cached the list. */
+const versionOfAll = 1;
+
 export async function allApplications(call: HttpCall): Promise<HttpResponse> {
   const { caller } = call;
   const { core, view, namespace } = caller;
@@ -36,7 +39,6 @@ export async function allApplications(call: HttpCall): Promise<HttpResponse> {
     "all",
     await servicesRevisionOf(core, namespace),
     function* (format, piece) {
-      const { revision } = view;
       const services = listedServices(view, namespace);
       const hashcode = yield* hashcodeOf(services.values().flatMap(({ instances }) => instances));
       const textOf = (service: ListedService): LongText =>
@@ -45,7 +47,7 @@ export async function allApplications(call: HttpCall): Promise<HttpResponse> {
         );
       const byName = yield* groupInSteps(services, ({ name }) => name.toUpperCase());
       const applications = byName.entries().map(([name, all]) => format.application(name, all.map(textOf)));
-      yield* format.applications(revision, hashcode, applications);
+      yield* format.applications(versionOfAll, hashcode, applications);
     },
   );
 }
