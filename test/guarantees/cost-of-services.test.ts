@@ -11,6 +11,7 @@ import { factsOf, isOfConsul } from "../../src/protocols/consul/translation/fact
 import { describesNode } from "../../src/protocols/consul/translation/instances.ts";
 import { Cursor } from "../../src/serving/follow/cursor.ts";
 import type { Following } from "../../src/serving/follow/selection.ts";
+import { Turns } from "../../src/serving/overload/turns.ts";
 import { Machine } from "../../src/state/machine/machine.ts";
 import type { Instance } from "../../src/state/registry/model.ts";
 import { serveConsul, type Consul } from "../protocols/consul/serve-consul.ts";
@@ -115,6 +116,8 @@ function waitersAt({ core, read, ask }: Consul) {
   const waiting = new Map<string, { readonly body: unknown; readonly following: Following }>();
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
+  // Otherwise a woken query would wait for a later turn when the machine is slow.
+  vi.spyOn(Turns.prototype, "resume").mockReturnValue(undefined);
   const follow = core.own.follow.bind(core.own);
   const spy = vi.spyOn(core.own, "follow");
   const add = async (path: string): Promise<void> => {
