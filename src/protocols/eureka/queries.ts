@@ -28,7 +28,7 @@ class ApplicationsFeed extends InstanceFeed<Applications> {
   }
 }
 
-/** As in Eureka's server. A revision would differ between members, by when each has cached the list. */
+/** As in Eureka's server. It cannot be a revision, because members cache the same list at different revisions. */
 const versionOfAll = 1;
 
 export async function allApplications(call: HttpCall): Promise<HttpResponse> {
