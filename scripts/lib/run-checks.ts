@@ -49,6 +49,8 @@ const longFiles = [
   "cluster/replica/ordinary-days",
   "cluster/replica/overloaded-days",
   "cluster/replica/tolerance",
+  "guarantees/decisions",
+  "guarantees/locks",
   "links/simulation",
   "member/probes/holds",
   "member/probes/simulation",

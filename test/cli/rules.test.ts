@@ -80,7 +80,7 @@ test("every command has an example, and every exception is about something that 
   expect(Object.keys(empty).filter((place) => !places.includes(place))).toEqual([]);
 });
 
-test("a command prints JSON with -o json, and a second run succeeds and changes nothing", async (context) => {
+test("a command prints JSON with -o json, and a second run succeeds and changes nothing (long)", async (context) => {
   needs(context, "openssl");
   let world = await aWorld();
   const files = filesHere();

@@ -140,7 +140,7 @@ describe.each(releaseNames)("release %s", (name) => {
     expect(logs.size, "the tails begin and end at different entries").toBe(6);
   });
 
-  test("three killed members start with everything that was acknowledged, and agree", async () => {
+  test("three killed members start with everything that was acknowledged, and agree (long)", async () => {
     const checked = await claimPorts();
     const requests = on(checked, "request") as AsyncIterable<[IncomingMessage]>;
     for (const [id, { files }] of Object.entries(folders)) unpack(id, files);
@@ -164,7 +164,7 @@ describe.each(releaseNames)("release %s", (name) => {
     await Promise.all(started.map(({ member }) => member.stop()));
   });
 
-  test("the backup is restored with everything in it", async () => {
+  test("the backup is restored with everything in it (long)", async () => {
     await claimPorts();
     const [file, peerUrl] = [join(root, "backup"), `http://127.0.0.1:${peerPorts.n1}`];
     writeFileSync(file, backup);
