@@ -5,7 +5,7 @@ import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-li
 import type { HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { joinNames } from "../../base/lib/names.ts";
+import { compareText, joinNames } from "../../base/lib/names.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { serviceResource } from "../../serving/access/rights.ts";
@@ -13,7 +13,7 @@ import { InstanceFeed } from "../common/instance-feed.ts";
 import { instancesIn, instancesNamed, listedServices, type ListedService } from "../common/services.ts";
 import { servicesRevisionOf } from "../common/services-revision.ts";
 import { type LongText } from "../../base/lib/long-text.ts";
-import { filterInSteps, groupInSteps, type Steps } from "../../base/lib/steps.ts";
+import { filterInSteps, groupInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/overload/long-work.ts";
 import { longText } from "../../serving/listeners/http/long-response.ts";
 import { Applications, hashcodeOf, serviceInPath, type Lookup } from "./applications.ts";
@@ -159,9 +159,14 @@ async function withAddress(call: HttpCall, lookup: Lookup): Promise<HttpResponse
   return longText(call, format.document("applications", list()), format.mediaType);
 }
 
-function find({ core, namespace, rights }: Caller, lookup: Lookup, value = ""): Steps<Instance[]> {
+/** Sorted, because the order in the index depends on when a member has built it. */
+function* find({ core, namespace, rights }: Caller, lookup: Lookup, value = ""): Steps<Instance[]> {
   const found = core.shared(ApplicationsFeed).indexOf(namespace).find(lookup, value);
-  return filterInSteps(found, (instance) => rights.sees(serviceResource(instance)));
+  const seen = yield* filterInSteps(found, (instance) => rights.sees(serviceResource(instance)));
+  return yield* sortInSteps(
+    seen,
+    (left, right) => compareText(left.service, right.service) || compareText(left.id, right.id),
+  );
 }
 
 function instancesText(format: Format, instances: readonly Instance[]): LongText {

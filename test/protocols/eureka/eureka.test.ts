@@ -332,6 +332,21 @@ test("ids and virtual addresses are found as instances come, change and go", asy
   expect([await send("GET", "/instances/b"), await send("GET", "/instances/c")]).toEqual([200, 404]);
 });
 
+test("an id or a virtual address finds the same at every member, whenever it was first asked", async () => {
+  const [early, late] = [await serveEureka(), await serveEureka()];
+  for (const { register } of [early, late]) await register("b");
+  await early.read("/vips/web");
+  for (const { register } of [early, late]) {
+    await register("b", {}, "pay");
+    await register("a");
+  }
+  for (const { read } of [early, late]) {
+    expect((await read("/instances/b")).instance.app).toBe("PAY");
+    const [{ instance }] = (await read("/vips/web")).applications.application;
+    expect(instance).toMatchObject([{ instanceId: "a" }, { instanceId: "b" }]);
+  }
+});
+
 test("every list leaves out what a limited token does not cover, and its hash code agrees", async () => {
   const tokens = [aToken("admin"), aToken("shop", { read: ["services:shop"] })];
   const { url, member } = await serve({ gateways: await gatewayRoutes(defaultConfig()), tokens });
