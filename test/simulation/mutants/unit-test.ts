@@ -7,8 +7,8 @@ import type { Mutant } from "./mutant.ts";
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 /**
- * `failures`: the message and the difference of each failure, without the source lines that the output quotes. Without
- * the bug the tests pass, as every run of the unit tests shows.
+ * Stops at the first test that fails. `failures`: its message and difference, without the source lines that the output
+ * quotes. Without the bug the tests pass, as every run of the unit tests shows.
  */
 export async function runPlanted(
   name: string,
@@ -23,7 +23,7 @@ export async function runPlanted(
   };
   const output = await new Promise<string>((resolve) => {
     const done = (_error: unknown, stdout: string, stderr: string): void => resolve(stdout + stderr);
-    execFile("npm", ["run", "unit", "--", ...args], { cwd: root, env }, done).stdin?.end();
+    execFile("npm", ["run", "unit", "--", "--bail=1", ...args], { cwd: root, env }, done).stdin?.end();
   });
   const failures = [...output.matchAll(/^ FAIL .* > .*\n([^]*?)^(?: ❯ |⎯)/gm)].map(([, text]) => text);
   // A property reports the failed assertion as its cause.
