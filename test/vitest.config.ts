@@ -73,6 +73,7 @@ export default defineConfig({
     // The default leaves one core unused.
     maxWorkers: "100%",
     fsModuleCache: true,
+    setupFiles: process.env["PLANTED_ERROR"] === undefined ? [] : ["test/simulation/mutants/until-found.ts"],
     // Only with --coverage. Files that no test has loaded are listed too.
     coverage: { include: ["src/**/*.ts"], exclude: ["**/dist/**"], reporter: ["text-summary", "html"] },
     // Show the whole difference.

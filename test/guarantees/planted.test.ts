@@ -13,7 +13,7 @@ test.concurrent.each(Object.keys(bugs) as (keyof typeof bugs)[])(
   async (row) => {
     const { name, caughtBy, error } = bugs[row];
     const title = `^${caughtBy}: ${allRows[row].sentence}`;
-    const { failures, output } = await runPlanted(name, [
+    const { failures, output } = await runPlanted(name, error, [
       `guarantees/${row in rows ? "matrix" : "reads"}.test`,
       "-t",
       title,

@@ -30,6 +30,10 @@ test.for(clientBugs)("the text of the bug occurs once: $name", (bug) => {
 });
 
 test.for(clientBugs)("the quick seeds find the planted bug: $name (long)", async ({ name, error }) => {
-  const { failures, output } = await runPlanted(name, ["provider/model.test", "-t", "^after any faults"]);
+  const { failures, output } = await runPlanted(name, error, [
+    "provider/model.test",
+    "-t",
+    "^after any faults",
+  ]);
   expect(failures, output).toMatch(error);
 });

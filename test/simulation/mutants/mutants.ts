@@ -321,22 +321,14 @@ export const mutants: readonly Mutant[] = [
     file: "member/probes/runner.ts",
     find: `seen.isRefused ? "refused"`,
     replace: `false ? "refused"`,
-    unitTest: {
-      file: "test/member/probes/simulation.test.ts",
-      only: "seed (2|10|11|12)$",
-      error: /a healthy target was taken down/,
-    },
+    unitTest: { file: "test/member/probes/simulation.test.ts", error: /a healthy target was taken down/ },
   },
   {
     name: "a pause of the member counts against the target",
     file: "member/probes/runner.ts",
     find: `const lagMs = 2 * tickMs;`,
     replace: `const lagMs = Infinity;`,
-    unitTest: {
-      file: "test/member/probes/simulation.test.ts",
-      only: "seed (7|14)$",
-      error: /a healthy target was taken down/,
-    },
+    unitTest: { file: "test/member/probes/simulation.test.ts", error: /a healthy target was taken down/ },
   },
   {
     name: "a slow probe keeps its place among the healthy ones",

@@ -7,11 +7,12 @@ import type { Mutant } from "./mutant.ts";
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 /**
- * Stops at the first test that fails. `failures`: its message and difference, without the source lines that the output
- * quotes. Without the bug the tests pass, as every run of the unit tests shows.
+ * Runs until a test fails with `error`. `failures`: the message and the difference of each failure, without the source
+ * lines that the output quotes. Without the bug the tests pass, as every run of the unit tests shows.
  */
 export async function runPlanted(
   name: string,
+  error: RegExp,
   args: readonly string[],
 ): Promise<{ readonly failures: string; readonly output: string }> {
   const env = {
@@ -19,11 +20,12 @@ export async function runPlanted(
     NO_COLOR: "1",
     FORCE_COLOR: undefined,
     PLANTED_MUTANT: name,
+    PLANTED_ERROR: error.source,
     TEST_REPORT: undefined,
   };
   const output = await new Promise<string>((resolve) => {
     const done = (_error: unknown, stdout: string, stderr: string): void => resolve(stdout + stderr);
-    execFile("npm", ["run", "unit", "--", "--bail=1", ...args], { cwd: root, env }, done).stdin?.end();
+    execFile("npm", ["run", "unit", "--", ...args], { cwd: root, env }, done).stdin?.end();
   });
   const failures = [...output.matchAll(/^ FAIL .* > .*\n([^]*?)^(?: ❯ |⎯)/gm)].map(([, text]) => text);
   // A property reports the failed assertion as its cause.
@@ -34,5 +36,7 @@ export async function runPlanted(
 export async function unitTestFinds({ name, unitTest }: Mutant): Promise<boolean> {
   if (unitTest === undefined) return false;
   const { file, only, error } = unitTest;
-  return error.test((await runPlanted(name, only === undefined ? [file] : [file, "-t", only])).failures);
+  return error.test(
+    (await runPlanted(name, error, only === undefined ? [file] : [file, "-t", only])).failures,
+  );
 }
