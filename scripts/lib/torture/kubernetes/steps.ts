@@ -41,15 +41,18 @@ export const steps: Readonly<Record<string, Step>> = {
     cost: "nothing",
     async run(release) {
       for (let round = 1; round <= release.plan.count; round += 1) {
-        for (const pod of release.pods) await evict(release, pod);
+        for (const pod of release.pods) await replace(release, [pod], () => evict(release, pod));
       }
     },
   },
   "delete-all": {
     title: "Delete all pods at once",
     cost: "requests",
-    run: async ({ namespace, pods }) => {
-      await namespace.kubectl("delete", "pod", ...pods);
+    async run(release) {
+      // kubectl's own wait can miss a deletion, when the StatefulSet creates a pod of the same name at once.
+      await replace(release, release.pods, () =>
+        release.namespace.kubectl("delete", "pod", ...release.pods, "--wait=false"),
+      );
     },
   },
   "lose-volume": {
@@ -60,7 +63,7 @@ export const steps: Readonly<Record<string, Step>> = {
         what: "a leader",
         ...patience,
       });
-      await release.namespace.kubectl("delete", `pvc/data-${leader}`, `pod/${leader}`);
+      await release.namespace.kubectl("delete", `pvc/data-${leader}`, `pod/${leader}`, "--timeout=5m");
       say(`deleted the volume of ${leader}`);
       await release.plugin("admit");
     },
@@ -130,11 +133,21 @@ async function nextBackup(release: Release): Promise<string> {
   return waitFor(second, { what: "a scheduled backup", ...patience, everyMs: 10_000 });
 }
 
-/** Resolves when a new pod has the name. That pod need not be ready. */
-async function evict({ namespace }: Release, name: string): Promise<void> {
-  const uid = (): Promise<string> =>
+/** Resolves when new pods have the names. They need not be ready. */
+async function replace(
+  { namespace }: Release,
+  names: readonly string[],
+  remove: () => Promise<unknown>,
+): Promise<void> {
+  const uidOf = (name: string): Promise<string> =>
     namespace.kubectl("get", "pod", name, "--output=jsonpath={.metadata.uid}");
-  const old = await uid();
+  const old = await Promise.all(names.map(uidOf));
+  await remove();
+  for (const name of names)
+    await waitFor(async () => !old.includes(await uidOf(name)), { what: `${name} is replaced`, ...patience });
+}
+
+async function evict({ namespace }: Release, name: string): Promise<void> {
   const eviction = JSON.stringify({ apiVersion: "policy/v1", kind: "Eviction", metadata: { name } });
   const path = `/api/v1/namespaces/${namespace.name}/pods/${name}/eviction`;
   const isEvicted = async (): Promise<string> => {
@@ -147,5 +160,4 @@ async function evict({ namespace }: Release, name: string): Promise<void> {
   };
   await waitFor(isEvicted, { what: `${name} is evicted`, ...patience });
   say(`evicted ${name}`);
-  await waitFor(async () => (await uid()) !== old, { what: `${name} is replaced`, ...patience });
 }
