@@ -107,11 +107,11 @@ test.each(cases)(
         copies.length,
         `${id} has failed, but was never sent: ${reply.text.slice(0, 200)}`,
       ).toBeGreaterThan(0);
+      expect(method === "POST" && copies.length > 1, "a POST has arrived twice").toBe(false);
       expect(
         [...copies, ...(isGood ? [reply.body] : [])].every((copy) => copy.equals(body)),
         `the bytes of ${id}`,
       ).toBe(true);
-      expect(method === "POST" && copies.length > 1, "a POST has arrived twice").toBe(false);
       seen[isGood ? "answered" : "failed"] += 1;
       if (copies.length > 1) seen.repeated += 1;
     };

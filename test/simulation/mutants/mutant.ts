@@ -11,7 +11,7 @@ export interface Mutant {
   /**
    * The unit test that finds it, where the simulator does not get into the situation or its checker has to be lenient.
    * `error` matches the message of its failure, so that a mutant which merely breaks the code does not count.
-   * `only`: a part of the names of the tests to run.
+   * `only`: a pattern for the names of the tests to run.
    */
   readonly unitTest?: { readonly file: string; readonly only?: string; readonly error: RegExp };
 }

@@ -7,8 +7,8 @@ import type { Mutant } from "./mutant.ts";
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 /**
- * Runs until a test fails with `error`. `failures`: the message and the difference of each failure, without the source
- * lines that the output quotes. Without the bug the tests pass, as every run of the unit tests shows.
+ * Ends early if a message matches `error`. `failures`: the message and the difference of each failure, without the
+ * source lines that the output quotes. Without the bug the tests pass, as every run of the unit tests shows.
  */
 export async function runPlanted(
   name: string,
@@ -27,7 +27,8 @@ export async function runPlanted(
     const done = (_error: unknown, stdout: string, stderr: string): void => resolve(stdout + stderr);
     execFile("npm", ["run", "unit", "--", ...args], { cwd: root, env }, done).stdin?.end();
   });
-  const failures = [...output.matchAll(/^ FAIL .* > .*\n([^]*?)^(?: ❯ |⎯)/gm)].map(([, text]) => text);
+  // Tests that fail alike stand under one another. Their names are no part of the failure.
+  const failures = [...output.matchAll(/^(?: FAIL .* > .*\n)+([^]*?)^(?: ❯ |⎯)/gm)].map(([, text]) => text);
   // A property reports the failed assertion as its cause.
   const causes = output.match(/^Caused by: .*\n/gm) ?? [];
   return { failures: [...failures, ...causes].join(""), output };

@@ -8,6 +8,7 @@ let isFound = false;
 beforeEach(({ skip, onTestFailed }) => {
   skip(isFound, "the bug is found");
   onTestFailed(({ task }) => {
-    isFound = task.result?.errors?.some(({ message }) => expected.test(message)) ?? false;
+    // A property reports the failed assertion as its cause.
+    isFound = (task.result?.errors ?? []).some((error) => expected.test((error.cause ?? error).message));
   });
 });

@@ -133,7 +133,7 @@ async function nextBackup(release: Release): Promise<string> {
   return waitFor(second, { what: "a scheduled backup", ...patience, everyMs: 10_000 });
 }
 
-/** Resolves when new pods have the names. They need not be ready. */
+/** Calls `remove`, and waits until each name belongs to a new pod. That pod need not be ready. */
 async function replace(
   { namespace }: Release,
   names: readonly string[],
