@@ -12,6 +12,7 @@ import { bugs } from "./guarantees/bugs.ts";
 import { propertyBugs } from "./guarantees/property-bugs.ts";
 import { plant } from "./simulation/mutants/plant.ts";
 import { mutants } from "./simulation/mutants/mutants.ts";
+import { untilFound } from "./simulation/mutants/until-found.ts";
 import { HonestReporter } from "./support/reporter.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -19,6 +20,7 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const planted = [...mutants, ...Object.values(bugs), ...clientBugs, ...propertyBugs].find(
   ({ name }) => name === process.env["PLANTED_MUTANT"],
 );
+const plantedError = process.env["PLANTED_ERROR"];
 const hasBug = (id: string): boolean => planted !== undefined && id.endsWith(`/src/${planted.file}`);
 
 /** Plants the bug that PLANTED_MUTANT names, if any: see test/simulation/mutants/README.md. */
@@ -69,11 +71,11 @@ export default defineConfig({
     reporters: [
       ...(process.env["TEST_REPORT"] === undefined ? configDefaults.reporters : ["minimal"]),
       new HonestReporter(),
+      ...(plantedError === undefined ? [] : [untilFound(new RegExp(plantedError))]),
     ],
     // The default leaves one core unused.
     maxWorkers: "100%",
     fsModuleCache: true,
-    setupFiles: process.env["PLANTED_ERROR"] === undefined ? [] : ["test/simulation/mutants/until-found.ts"],
     // Only with --coverage. Files that no test has loaded are listed too.
     coverage: { include: ["src/**/*.ts"], exclude: ["**/dist/**"], reporter: ["text-summary", "html"] },
     // Show the whole difference.

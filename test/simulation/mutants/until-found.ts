@@ -1,14 +1,15 @@
-/** Skips the rest of a file once a test has failed with PLANTED_ERROR. After any other failure the search goes on. */
+/** Ends a run once a test has failed with the expected message. After any other failure the search goes on. */
 
-import { beforeEach } from "vitest";
+import type { Reporter, Vitest } from "vitest/node";
 
-const expected = new RegExp(process.env["PLANTED_ERROR"]!);
-let isFound = false;
-
-beforeEach(({ skip, onTestFailed }) => {
-  skip(isFound, "the bug is found");
-  onTestFailed(({ task }) => {
-    // A property reports the failed assertion as its cause.
-    isFound = (task.result?.errors ?? []).some((error) => expected.test((error.cause ?? error).message));
-  });
-});
+export function untilFound(expected: RegExp): Reporter {
+  let vitest: Vitest;
+  return {
+    onInit: (started) => void (vitest = started),
+    onTestCaseResult(test) {
+      // A property reports the failed assertion as its cause.
+      const isFound = test.result().errors?.some((error) => expected.test((error.cause ?? error).message));
+      if (isFound === true) void vitest.cancelCurrentRun("test-failure");
+    },
+  };
+}
