@@ -27,7 +27,7 @@ export async function runPlanted(
     const done = (_error: unknown, stdout: string, stderr: string): void => resolve(stdout + stderr);
     execFile("npm", ["run", "unit", "--", ...args], { cwd: root, env }, done).stdin?.end();
   });
-  // Tests that fail alike stand under one another. Their names are no part of the failure.
+  // Vitest lists all tests with the same error above that error. Skip their names, which could match `error`.
   const failures = [...output.matchAll(/^(?: FAIL .* > .*\n)+([^]*?)^(?: ❯ |⎯)/gm)].map(([, text]) => text);
   // A property reports the failed assertion as its cause.
   const causes = output.match(/^Caused by: .*\n/gm) ?? [];
